@@ -7,6 +7,7 @@
 import type { AddedRoot } from '@pinset/client'
 import { type GlobalPinInfo, NotFoundError, type PeerInfo, type Pin } from '@pinset/interface'
 import {
+  backoffMs,
   countCopies,
   countNodes,
   countProgress,
@@ -15,6 +16,7 @@ import {
   nameOf,
   SAFE_COPIES,
   sharedNodeText,
+  sumBy,
 } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -73,8 +75,8 @@ const QUIET_MS = 5000
 const FIRST_PEER_TIMEOUT_MS = 200
 /** How long the peers get to reconnect or to try again, before `add` reports their problems. */
 const GRACE_MS = 5000
-const FIRST_POLL_MS = 250
 const SLOWEST_POLL_MS = 2000
+const POLL_BACKOFF = { firstMs: 250, maxMs: SLOWEST_POLL_MS, factor: 1.5 }
 /** Peers try failed pins again. But without any progress for this time, a person has to help. */
 export const MOST_IDLE_MS = 5 * 60_000
 /** Missing pins that have a name in messages. */
@@ -319,7 +321,7 @@ export async function waitForAll(context: Context, idleMs = MOST_IDLE_MS): Promi
   let arrivedAtMs = 0
 
   try {
-    for (let pauseMs = FIRST_POLL_MS; ; pauseMs = Math.min(SLOWEST_POLL_MS, pauseMs * 1.5)) {
+    for (let polls = 0; ; polls += 1) {
       const first = await readProgress(context, mayMiss)
       const hasRemovedHolder = first.isDone && (await client.copies()).hasRemovedHolder === true
       // The peers may just have taken over the copies of a removed peer.
@@ -346,7 +348,7 @@ export async function waitForAll(context: Context, idleMs = MOST_IDLE_MS): Promi
         const message = `nothing has arrived for ${idleMs / 1000} s; the peers go on: ${progress}`
         throw new CommandError(message, { details: await missingPins(context), exitCode: EXIT.timedOut })
       }
-      await sleep(pauseMs, undefined, { signal })
+      await sleep(backoffMs(polls, POLL_BACKOFF), undefined, { signal })
     }
   } catch (error) {
     if (!signal.aborted || context.io.interrupt.aborted) throw error
@@ -371,8 +373,8 @@ async function readProgress(
 function arrivedOn(peers: readonly PeerInfo[]): { readonly pins: number; readonly bytes: number } {
   const counts = peers.flatMap(({ pins }) => pins ?? [])
   return {
-    pins: counts.reduce((sum, each) => sum + countProgress(each).done, 0),
-    bytes: counts.reduce((sum, { arrivingBytes }) => sum + arrivingBytes, 0),
+    pins: sumBy(counts, (each) => countProgress(each).done),
+    bytes: sumBy(counts, ({ arrivingBytes }) => arrivingBytes),
   }
 }
 

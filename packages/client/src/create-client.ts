@@ -20,7 +20,7 @@ import {
   type Pin,
   type RequestResult,
 } from '@pinset/interface'
-import { isLoopback, take } from '@pinset/model'
+import { isLoopback, splitList, take } from '@pinset/model'
 
 import type { ClusterCalls, ContentCalls, PinCalls, PinsetClient } from './client.ts'
 import { ApiUnreachableError } from './errors.ts'
@@ -279,9 +279,9 @@ function contentCalls(http: Http): ContentCalls {
     addCar: (car, options) => createOperation(http.lines(REST.add, addInput(options), () => carUpload(car))),
     async has(cids, options) {
       const results: boolean[] = []
-      for (let at = 0; at < cids.length; at += MAX_CIDS_ASKED) {
+      for (const batch of splitList(cids, MAX_CIDS_ASKED)) {
         // Version 1 is faster to write and to parse.
-        const body = { cids: cids.slice(at, at + MAX_CIDS_ASKED).map((cid) => toCid(cid).toV1()) }
+        const body = { cids: batch.map((cid) => toCid(cid).toV1()) }
         const { has } = await readSingle(http.lines(REST.has, options, body))
         if (has.length !== body.cids.length) throw new CorruptError('the response of the API lacks some CIDs')
         results.push(...has)

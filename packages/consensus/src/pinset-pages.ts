@@ -1,5 +1,6 @@
 /** The one way to page through the pinset. */
 import type { Consensus, PinRecord, PinSelection, PinsOptions, ReadOptions } from '@pinset/interface'
+import { splitList } from '@pinset/model'
 
 export interface PinsetPage {
   /** The records were read at this revision. Later pages may have a later revision. */
@@ -37,7 +38,7 @@ export async function* pinsetPages(
     const { revision, records } = await readPage(consensus, { ...range, ...(last && { after: last }) }, options)
     last = records.at(-1)?.pin.cid
     if (last === undefined) return
-    for (let at = 0; at < records.length; at += pagePins) yield { revision, records: records.slice(at, at + pagePins) }
+    for (const page of splitList(records, pagePins)) yield { revision, records: page }
   }
 }
 

@@ -16,7 +16,7 @@ import {
   type StateSnapshot,
   StoppedError,
 } from '@pinset/interface'
-import { allocationsOf, bytesKey, cidPrefixToBytes, cidText, parseCid } from '@pinset/model'
+import { allocationsOf, bytesKey, cidPrefixToBytes, cidText, parseCid, splitList } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { ALLOCATIONS, ownerPrefix } from './machine/allocation-table.ts'
@@ -304,8 +304,8 @@ export class SnapshotView implements PinsetView {
   async *#sortedRows(cids: ReadonlyMap<string, CID>, after: CID | undefined): AsyncGenerator<readonly Uint8Array[]> {
     const start = after === undefined ? '' : bytesKey(after.bytes)
     const keys = [...cids.keys()].filter((key) => key > start).sort()
-    for (let at = 0; at < keys.length; at += ROWS_PER_READ) {
-      yield await this.#values(keys.slice(at, at + ROWS_PER_READ).map((key) => cids.get(key) as CID))
+    for (const batch of splitList(keys, ROWS_PER_READ)) {
+      yield await this.#values(batch.map((key) => cids.get(key) as CID))
     }
   }
 

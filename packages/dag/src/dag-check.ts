@@ -4,9 +4,10 @@
  * It follows the links in the blocks, not those in an index. The store remembers the time of the check for each
  * complete sub-DAG. So an interrupted check resumes, and blocks that several pins share are read once.
  */
+import { splitList } from '@pinset/model'
 import { release } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
-import { setTimeout as delay } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 import { CidSet, dagKey } from './cid-set.ts'
 
@@ -116,11 +117,10 @@ export class DagCheck {
     const distinct = roots.filter((cid) => seen.add(cid.toV1()))
 
     let sum: CheckedDag | undefined = NOTHING
-    for (let at = 0; at < distinct.length; at += batchBlocks) {
+    for (const batch of splitList(distinct, batchBlocks)) {
       if (this.#hasGivenUp) return undefined
 
       // Without this wait, concurrent checks of two versions would both read all shared blocks.
-      const batch = distinct.slice(at, at + batchBlocks)
       for (let other = this.#findOtherRead(batch); other !== undefined; other = this.#findOtherRead(batch)) {
         await other
       }
@@ -255,7 +255,7 @@ export class DagCheck {
   async #throttle(): Promise<void> {
     const { maxBytesPerSecond = Infinity, signal } = this.#init
     const earlyMs = (this.#bytes / maxBytesPerSecond) * 1000 - (performance.now() - this.#startMs)
-    if (earlyMs > 0) await delay(earlyMs, undefined, { signal })
+    if (earlyMs > 0) await sleep(earlyMs, undefined, { signal })
   }
 }
 

@@ -5,7 +5,7 @@
  * repeated blocks. So a DAG that looks too large is searched from the top for stored and repeated parts.
  */
 import { type ExpectedSize, type IpfsStorage, MAX_CIDS_ASKED, type NoSpaceError } from '@pinset/interface'
-import { attempt, findSpaceRefusal, inBatches } from '@pinset/model'
+import { attempt, findSpaceRefusal, inBatches, sumBy } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import type { Block } from './car.ts'
@@ -118,7 +118,7 @@ export async function countUnpinnedBytes(
       copy,
     )
     lacking = lacking.filter((_, at) => arePinned[at] !== true)
-    bytes += lacking.reduce((sum, block) => sum + block.bytes.byteLength, 0)
+    bytes += sumBy(lacking, (block) => block.bytes.byteLength)
   }
   return Math.ceil(bytes / copies)
 }

@@ -1,11 +1,12 @@
 /** Runs the IPFS node as a separate process, and restarts the process if it ends. */
 import type { Logger, Startable } from '@pinset/interface'
+import { backoffMs } from '@pinset/model'
 import { type RateLimit, waitBriefly } from '@pinset/resources'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
-import { setTimeout as delay } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 
 import { grantTurns } from './parent-limit.ts'
@@ -23,8 +24,7 @@ const THREADS = 64
 /** Time limit of `start` for a node that neither answers nor ends, for example because of a broken disk. */
 const START_MS = 10_000
 const STOP_MS = 5_000
-const MIN_RESTART_MS = 1_000
-const MAX_RESTART_MS = 60_000
+const RESTART_BACKOFF = { firstMs: 1_000, maxMs: 60_000 }
 /** Tests run the sources without a build. */
 const SOURCE_FLAGS = ['-C', 'pinset-source']
 
@@ -89,14 +89,15 @@ export class IpfsNodeProcess implements Startable {
 
   async #keepRunning(onStart: () => void): Promise<void> {
     const { signal } = this.#stopped
-    for (let restartMs = MIN_RESTART_MS; !signal.aborted; restartMs = Math.min(restartMs * 2, MAX_RESTART_MS)) {
+    for (let restarts = 0; !signal.aborted; restarts += 1) {
       const sinceMs = performance.now()
       await this.#run(onStart).catch((err: unknown) => this.#logger.error('The IPFS node cannot be started', { err }))
       onStart()
       if (signal.aborted) return
 
-      if (performance.now() - sinceMs > MAX_RESTART_MS) restartMs = MIN_RESTART_MS
-      await delay(restartMs, undefined, { signal }).catch(() => {})
+      if (performance.now() - sinceMs > RESTART_BACKOFF.maxMs) restarts = 0
+      const restartMs = backoffMs(restarts, RESTART_BACKOFF)
+      await sleep(restartMs, undefined, { signal }).catch(() => {})
       // Log this after the pause: a service manager may end both processes at the same time, and then there is no
       // problem.
       if (!signal.aborted) this.#logger.warn('The IPFS node has ended; starting it again', { afterMs: restartMs })

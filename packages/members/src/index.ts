@@ -21,7 +21,6 @@ export {
   type PeerResponse,
   type PinInfoResponse,
   SMALL_PIN_BYTES,
-  splitList,
   STAT,
   STATUS,
   type StatusRequest,

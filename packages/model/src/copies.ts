@@ -4,6 +4,7 @@
  */
 import type { Copy, GlobalPinInfo, PinCounts, PinInfo, PinStatus } from '@pinset/interface'
 
+import { sumBy } from './collections/lists.ts'
 import { nameOf } from './members.ts'
 import { isAllocatedTo } from './pin.ts'
 
@@ -108,7 +109,7 @@ export function countProgress(counts: PinCounts): {
 
 /** The number of pins that have one of these statuses on a peer. */
 export function countStatuses({ byStatus }: Pick<PinCounts, 'byStatus'>, statuses: readonly PinStatus[]): number {
-  return statuses.reduce((sum, status) => sum + (byStatus[status] ?? 0), 0)
+  return sumBy(statuses, (status) => byStatus[status] ?? 0)
 }
 
 function nodeKey({ peerId, ipfsPeerId }: PeerOnNode): string {

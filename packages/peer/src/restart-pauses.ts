@@ -3,11 +3,12 @@
  * restarts grow.
  */
 import type { Logger } from '@pinset/interface'
-import { setTimeout as delay } from 'node:timers/promises'
+import { backoffMs } from '@pinset/model'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 /** So many restarts need no pause. */
 const FREE_RESTARTS = 3
-const PAUSE_MS = { first: 10_000, longest: 600_000 }
+const BACKOFF = { firstMs: 10_000, maxMs: 600_000 }
 /** After this time without a restart, the count begins again. */
 const FORGET_MS = 3_600_000
 
@@ -21,7 +22,7 @@ export class RestartPauses {
     if (pauseMs === 0) return
 
     logger.error(`The disk fails again and again; check it. This peer tries again in ${pauseMs / 1000} seconds`)
-    await delay(pauseMs, undefined, { signal }).catch(() => {})
+    await sleep(pauseMs, undefined, { signal }).catch(() => {})
   }
 
   /**
@@ -34,6 +35,6 @@ export class RestartPauses {
     this.#lastMs = nowMs
 
     const extra = this.#restarts - FREE_RESTARTS
-    return extra <= 0 ? 0 : Math.min(PAUSE_MS.first * 2 ** (extra - 1), PAUSE_MS.longest)
+    return extra <= 0 ? 0 : backoffMs(extra - 1, BACKOFF)
   }
 }

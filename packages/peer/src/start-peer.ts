@@ -17,7 +17,7 @@ import {
 import { LevelEnvironment } from '@pinset/storage'
 import { once } from 'node:events'
 import { rm } from 'node:fs/promises'
-import { setTimeout as delay } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 import { writeSignInFile } from './auth/sign-in-file.ts'
 import type { CoreStartOptions } from './create-core.ts'
@@ -250,7 +250,7 @@ async function restartParts(init: PartsInit, signal: AbortSignal): Promise<Parts
     } catch (err) {
       if (signal.aborted || attempt === MAX_RESTARTS) throw err
       init.logger.warn('This peer could not start again. It tries again in a few seconds; check its disk', { err })
-      await delay(REOPEN_PAUSE_MS, undefined, { signal })
+      await sleep(REOPEN_PAUSE_MS, undefined, { signal })
     }
   }
 }

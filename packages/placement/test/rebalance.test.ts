@@ -1,11 +1,10 @@
 import type { PeerId, Pin } from '@pinset/interface'
-import { allocationsOf, toPlacement } from '@pinset/model'
+import { allocationsOf, sumBy, toPlacement } from '@pinset/model'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
 import { pinOf } from '../../members/test/support/samples.ts'
 import { Rebalancer } from '../src/allocator/rebalance.ts'
-import { sum } from '../src/allocator/sum.ts'
 
 const GB = 1e9
 const PEER_IDS = ['a', 'b', 'c', 'd', 'e', 'f'] as PeerId[]
@@ -30,7 +29,7 @@ function toPins(holders: readonly (readonly string[])[], sizes: readonly number[
 }
 
 function loadOf(pins: readonly Pin[], peerId: PeerId): number {
-  return sum(pins, (pin) => (allocationsOf(pin).includes(peerId) ? (pin.bytes ?? 0) : 0))
+  return sumBy(pins, (pin) => (allocationsOf(pin).includes(peerId) ? (pin.bytes ?? 0) : 0))
 }
 
 function listGigabytes(disks: Disks, pins: readonly Pin[]): number[] {

@@ -1,5 +1,6 @@
 /** Turns the counts of the store and the running attempts into the figures that a peer reports. */
 import type { PinCounts, PinStatus } from '@pinset/interface'
+import { sumBy } from '@pinset/model'
 
 import type { Attempt } from './pin-info.ts'
 import type { Count } from './store/copy-table.ts'
@@ -26,9 +27,9 @@ export function countStatuses(
     if (status !== 'pinned') add(status, rows)
   }
 
-  const unfinished = sum(counts, 'rows', ({ status }) => status.startsWith('pin') && status !== 'pinned')
+  const unfinished = countRows(counts, ({ status }) => status.startsWith('pin') && status !== 'pinned')
   const finished = Math.max(0, assigned - unfinished)
-  const pinnedRows = sum(counts, 'rows', ({ status }) => status === 'pinned')
+  const pinnedRows = countRows(counts, ({ status }) => status === 'pinned')
   const pinned = isBehind ? Math.min(finished, pinnedRows) : finished
   add(complete, pinned)
   add('pin_queued', finished - pinned)
@@ -38,32 +39,27 @@ export function countStatuses(
   return {
     byStatus: Object.fromEntries([...byStatus].filter(([, rows]) => rows > 0)),
     ...Object.fromEntries(Object.entries(countDamage(counts)).filter(([, rows]) => rows > 0)),
-    arrivingBytes: sum(arriving, 'bytes'),
-    ...(isTotalKnown && { arrivingTotalBytes: sum(arriving, 'totalBytes') }),
+    arrivingBytes: sumBy(arriving, ({ bytes }) => bytes),
+    ...(isTotalKnown && { arrivingTotalBytes: sumBy(arriving, ({ totalBytes = 0 }) => totalBytes) }),
   }
 }
 
 function countDamage(counts: readonly Count[]): { readonly damaged: number; readonly missing: number } {
   const wanted = counts.filter(({ status }) => status === 'pin_error')
   return {
-    damaged: sum(wanted, 'rows', ({ damage }) => damage === 'damaged'),
-    missing: sum(wanted, 'rows', ({ damage }) => damage === 'missing'),
+    damaged: countRows(wanted, ({ damage }) => damage === 'damaged'),
+    missing: countRows(wanted, ({ damage }) => damage === 'missing'),
   }
 }
 
 export function countQueuedBytes(counts: readonly Count[], attempts: Iterable<Attempt>): number {
-  const queued = sum(counts, 'pinBytes', ({ status }) => status === 'pin_queued' || status === 'pinning')
-  const arrived = sum(
-    [...attempts].flatMap(({ progress }) => progress ?? []),
-    'bytes',
+  const queued = sumBy(counts, ({ status, pinBytes }) =>
+    status === 'pin_queued' || status === 'pinning' ? pinBytes : 0,
   )
+  const arrived = sumBy(attempts, ({ progress }) => progress?.bytes ?? 0)
   return Math.min(Math.max(0, Math.round(queued - arrived)), Number.MAX_SAFE_INTEGER)
 }
 
-function sum<Key extends string, Item extends { readonly [Name in Key]?: number }>(
-  items: readonly Item[],
-  key: Key,
-  counts: (item: Item) => boolean = () => true,
-): number {
-  return items.reduce((total, item) => total + (counts(item) ? (item[key] ?? 0) : 0), 0)
+function countRows(counts: readonly Count[], isCounted: (count: Count) => boolean): number {
+  return sumBy(counts.filter(isCounted), ({ rows }) => rows)
 }

@@ -5,6 +5,7 @@
  */
 import { murmur364 } from '@multiformats/murmur3'
 import { InvalidRequestError } from '@pinset/interface'
+import { sumBy } from '@pinset/model'
 import { pause } from '@pinset/resources'
 
 import type { BlockWriter, Built } from './blocks.ts'
@@ -31,7 +32,7 @@ export async function buildDirectory(
   attributes: UnixfsNode['attributes'],
 ): Promise<Built> {
   const { maxDirectoryLinks, directorySize } = writer.settings
-  const linkBytes = entries.reduce((sum, { name, cid }) => sum + name.length + cid.bytes.length, 0)
+  const linkBytes = sumBy(entries, ({ name, cid }) => name.length + cid.bytes.length)
   if (linkBytes <= MAX_DIRECTORY_BYTES && entries.length <= (maxDirectoryLinks || Infinity)) {
     const links = entries.toSorted((one, other) => Buffer.compare(one.name, other.name))
     for (const [at, { name }] of links.entries()) checkName(name, links[at - 1]?.name)

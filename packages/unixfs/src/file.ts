@@ -1,4 +1,6 @@
 /** Builds the tree of a file. It keeps one chunk in memory, and the links of one node per level. */
+import { sumBy } from '@pinset/model'
+
 import type { BlockWriter, Built } from './blocks.ts'
 import { chunksOf, type Content } from './chunks.ts'
 import type { UnixfsNode } from './encode.ts'
@@ -109,7 +111,7 @@ class FileTree {
   async #parent(children: readonly Subtree[], attributes?: Attributes): Promise<Subtree> {
     const links = children.map(({ cid, dagBytes }) => ({ name: EMPTY, cid, dagBytes }))
     const blockSizes = children.map((child) => child.fileBytes)
-    const fileBytes = blockSizes.reduce((sum, size) => sum + size, 0)
+    const fileBytes = sumBy(blockSizes, (size) => size)
     return { ...(await this.#writer.node({ type: 'file', links, fileBytes, blockSizes, attributes })), fileBytes }
   }
 }

@@ -1,6 +1,6 @@
 /** The writes of a token with the scope `add`. A stolen token must not be able to destroy or publish any pin. */
 import type { Committed, PinOutcome, PinRequest, PinWriteOptions, StoredRequest, WriterRights } from '@pinset/interface'
-import { awaitsProvenance, isWeaker, newestRequest, visibilityOf, withOptions } from '@pinset/model'
+import { awaitsProvenance, isWeaker, newestRequest, retryOnConflict, visibilityOf, withOptions } from '@pinset/model'
 
 import { ForbiddenError } from '../failure.ts'
 import { checkOwner, findOwn, type Owned } from './owner-view.ts'
@@ -21,7 +21,7 @@ export async function addRequest(
   const { signal } = options
   checkOwner(owned, request.owner)
 
-  for (;;) {
+  return await retryOnConflict(async () => {
     const [record] = (await findOwn(owned, [cid], { consistency: 'linearizable', signal })).records
     const present = newestRequest(record, (each) => each.name === name)
     // `isNew` protects a request that somebody adds meanwhile.
@@ -32,8 +32,8 @@ export async function addRequest(
     const retriesOnConflict = options.ifModifiedIndex === undefined
     const condition = { ifModifiedIndex: options.ifModifiedIndex ?? record.modifiedIndex, retriesOnConflict }
     const written = await pinOwn(owned, strengthen(present, request), { ...options, ...condition })
-    if (written.outcome.kind !== 'conflict' || !retriesOnConflict) return written
-  }
+    return written.outcome.kind === 'conflict' && retriesOnConflict ? 'conflict' : written
+  })
 }
 
 function strengthen(present: StoredRequest, asked: PinRequest): PinRequest {

@@ -16,6 +16,7 @@ import {
   inBatches,
   namedRequestsOf,
   ownedBy,
+  sumBy,
   visibilityOf,
 } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
@@ -131,7 +132,7 @@ async function* ownRequests(requests: AsyncIterable<IndexedRequest>, owner: stri
 
 /** The number of CIDs that the owner pins. */
 export async function countOwnPins(view: PinsetView, owner: string): Promise<number> {
-  return (await view.allocations(owner)).reduce((sum, { pins }) => sum + pins, 0)
+  return sumBy(await view.allocations(owner), ({ pins }) => pins)
 }
 
 /**

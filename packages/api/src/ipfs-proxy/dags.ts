@@ -16,6 +16,7 @@ import {
   multihashKey,
 } from '@pinset/dag'
 import { InvalidRequestError, messageOf } from '@pinset/interface'
+import { sumBy } from '@pinset/model'
 import { ExpansionLimit } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 
@@ -113,7 +114,7 @@ async function* statistics({ paths, query, reader, formatCid }: Read<'dag/stat'>
     }
   }
 
-  const sum = DagStats.reduce((bytes, { Size }) => bytes + Size, 0)
+  const sum = sumBy(DagStats, ({ Size }) => Size)
   const shared = sum > TotalSize ? { SharedSize: sum - TotalSize } : {}
   yield { UniqueBlocks, TotalSize, ...shared, Ratio: TotalSize === 0 ? 1 : sum / TotalSize, DagStats }
 }

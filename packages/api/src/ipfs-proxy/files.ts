@@ -1,7 +1,7 @@
 /** `cat`, `get`, `ls` and `files/stat`. */
 import { blockLinks, DAG_PB, DagLimitError, DagWalk, RAW } from '@pinset/dag'
 import { InvalidRequestError } from '@pinset/interface'
-import { SPECIAL_MODE_BITS } from '@pinset/model'
+import { SPECIAL_MODE_BITS, splitList } from '@pinset/model'
 import {
   asFile,
   decodeNode,
@@ -115,7 +115,7 @@ async function* listLinks(read: Read<'ls'>, path: string): AsyncGenerator<Listed
   if (node?.kind !== 'file') return
 
   const parts = node.parts.map((part) => ({ name: Buffer.of(), cid: part.cid, dagBytes: part.bytes }))
-  for (let at = 0; at < parts.length; at += GROUP_PARTS) yield* await describe(parts.slice(at, at + GROUP_PARTS))
+  for (const group of splitList(parts, GROUP_PARTS)) yield* await describe(group)
 }
 
 async function describeLink(read: Read<'ls'>, { name, cid, dagBytes }: Link): Promise<ListedLink> {

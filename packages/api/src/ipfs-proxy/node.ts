@@ -3,7 +3,7 @@
  * to answer them.
  */
 import { type Cluster, InvalidRequestError, IpfsError } from '@pinset/interface'
-import { parseMultihash } from '@pinset/model'
+import { parseMultihash, sumBy } from '@pinset/model'
 
 import { json } from '../endpoint.ts'
 import { type CommandHandlers, readSearch, valuesResponse } from './options.ts'
@@ -34,8 +34,8 @@ export const NODE_HANDLERS: CommandHandlers<'id' | 'version' | 'repo/stat' | 're
   async 'repo/stat'({ cluster, query, signal }) {
     const peers = await Array.fromAsync(cluster.peers({ signal }))
     const storages = peers.flatMap(({ storage }) => storage ?? [])
-    const usedBytes = storages.reduce((sum, storage) => sum + storage.usedBytes, 0)
-    const freeBytes = storages.reduce((sum, storage) => sum + storage.freeBytes, 0)
+    const usedBytes = sumBy(storages, (storage) => storage.usedBytes)
+    const freeBytes = sumBy(storages, (storage) => storage.freeBytes)
 
     // Kubo has fields for one repository. So the path tells whose sizes these are.
     const RepoPath = query.sizeOnly === true ? '' : `${storages.length} of ${peers.length} peers`

@@ -1,6 +1,6 @@
 /** The commands `pin/add`, `pin/rm`, `pin/update` and `pin/ls`, with the messages of Kubo. */
 import { DEFAULT_PIN_OPTIONS, InvalidRequestError, type Pin, type PinRecord, RefusedError } from '@pinset/interface'
-import { newestRequest, ownedBy } from '@pinset/model'
+import { newestRequest, ownedBy, retryOnConflict } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { type ApiResponse, json } from '../endpoint.ts'
@@ -110,7 +110,7 @@ async function recordOf({ cluster, signal }: CommandCall, cid: CID, owner?: stri
 /** Pins the CID for ever, as Kubo does. An existing request keeps its other options. */
 async function keepPin(cid: CID, { mode, name }: Pick<Pin, 'mode' | 'name'>, call: CommandCall): Promise<void> {
   const { cluster, actor, owner, signal } = call
-  for (;;) {
+  await retryOnConflict(async () => {
     const record = await recordOf(call, cid, owner)
     if (record?.pin.mode === 'recursive' && mode === 'direct') {
       throw new RefusedError(`${cid.toString()} already pinned recursively`)
@@ -119,11 +119,8 @@ async function keepPin(cid: CID, { mode, name }: Pick<Pin, 'mode' | 'name'>, cal
     const { metadata, origins } = newestRequest(record, (request) => request.name === name) ?? DEFAULT_PIN_OPTIONS
     const request = { ...DEFAULT_PIN_OPTIONS, cid, owner, name, mode, metadata, origins }
     const { outcome } = await cluster.pin(request, { actor, signal, ifModifiedIndex: record?.modifiedIndex })
-    if (outcome.kind === 'conflict') continue
-
-    pinnedOrThrow(outcome, cid)
-    return
-  }
+    return outcome.kind === 'conflict' ? 'conflict' : pinnedOrThrow(outcome, cid)
+  })
 }
 
 /** The pin that `pin/ls` shows for a record. Undefined: none. */

@@ -4,6 +4,7 @@
  * A caller gets a slot only while it has fewer slots than are free. So it gets at most half of the slots that the
  * others have left, and two callers cannot use up the limit either.
  */
+import { sumBy } from '@pinset/model'
 
 /**
  * The user of a limit: the names of its groups, and then its own name. Each name may appear in messages.
@@ -30,7 +31,7 @@ export class Shares {
   /** Whether this caller may take a slot now. */
   allows(caller: Caller): boolean {
     const free = this.#max - this.#used
-    const used = caller.reduce((sum, name) => sum + (this.#usedByCaller.get(name) ?? 0), 0)
+    const used = sumBy(caller, (name) => this.#usedByCaller.get(name) ?? 0)
 
     const isLocal = caller === LOCAL_ADMINISTRATOR || caller === LOCAL_PROGRAMS
     return isLocal ? free > 0 || used < this.#max * RESERVE : used < free

@@ -23,6 +23,7 @@ import {
   FETCHING_STATUSES,
   isLoopbackAddress,
   shardsOf,
+  sumBy,
   withOwnShards,
 } from '@pinset/model'
 
@@ -166,7 +167,7 @@ async function* findRootsOutOfReach(
 
 /** Counts the unfinished copies on the peers that respond. */
 export function countUnfinished(peers: readonly PeerInfo[]): number {
-  return peers.reduce((sum, { pins }) => sum + (pins === null ? 0 : countStatuses(pins, FETCHING_STATUSES)), 0)
+  return sumBy(peers, ({ pins }) => (pins === null ? 0 : countStatuses(pins, FETCHING_STATUSES)))
 }
 
 /** The status of a pin, without a question to any peer. */

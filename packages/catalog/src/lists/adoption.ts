@@ -30,9 +30,8 @@ import {
   type CopyStatus,
   failureText,
   type MemberResults,
-  splitList,
 } from '@pinset/members'
-import { allocationsOf, nameOf } from '@pinset/model'
+import { allocationsOf, nameOf, splitList, sumBy } from '@pinset/model'
 import { declareCall, field } from '@pinset/protocol'
 import { CID } from 'multiformats/cid'
 import * as z from 'zod'
@@ -154,8 +153,7 @@ export class Adoption {
     const fetched = moves.filter(({ copies }) => copies > 0)
     const sizes = await this.#estimateSizes(fetched, options)
 
-    const sum = (count: (move: (typeof moves)[number]) => number): number =>
-      moves.reduce((total, move) => total + count(move), 0)
+    const sum = (count: (move: (typeof moves)[number]) => number): number => sumBy(moves, count)
     return {
       adopted: sum(({ unnamed }) => unnamed.length),
       surplus: sum(({ surplus }) => surplus),
@@ -227,7 +225,7 @@ export class Adoption {
   ): Promise<readonly CID[]> {
     const adopted: CID[] = []
     try {
-      for (const part of splitList(all)) {
+      for (const part of splitList(all, MAX_CIDS_PER_REQUEST)) {
         adopted.push(
           ...(await this.#components.rpc.call(member.peerId, ADOPT, { cids: part, minRevision }, { signal })),
         )

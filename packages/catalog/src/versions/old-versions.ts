@@ -18,20 +18,28 @@ import type {
 import {
   beginRelease,
   type Dependency,
+  MAX_CIDS_PER_REQUEST,
   type Release,
-  splitList,
   verifyCopies,
   type VerifyCopiesComponents,
 } from '@pinset/members'
-import { awaitsProvenance, type FoundRequest, isRemovalOutdated, requestIdOf, take, visibilityOf } from '@pinset/model'
+import {
+  awaitsProvenance,
+  backoffMs,
+  type FoundRequest,
+  isRemovalOutdated,
+  requestIdOf,
+  splitList,
+  take,
+  visibilityOf,
+} from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import { findRequest, setSuccessor } from './request-store.ts'
 
 /** The pause between two rounds doubles, and is short again when a request gets a successor. */
-const MIN_PAUSE_MS = 100
-const MAX_PAUSE_MS = 10_000
+const BACKOFF = { firstMs: 100, maxMs: 10_000 }
 /** Further requests wait until some of these are removed. */
 const MAX_REQUESTS_PER_ROUND = 100_000
 /** A successor of more old versions is read whole, instead of being compared with each. */
@@ -61,7 +69,7 @@ export function releaseOldVersions(components: OldVersionsComponents): LeaderTas
       // With any other signal than that of the leadership, a write would be forwarded to the next leader.
       seen = await releaseVerified(components, seen, leading)
 
-      const pauseMs = Math.min(MIN_PAUSE_MS * 2 ** rounds, MAX_PAUSE_MS)
+      const pauseMs = backoffMs(rounds, BACKOFF)
       rounds += 1
       return pauseMs
     })
@@ -87,7 +95,7 @@ async function releaseVerified(components: OldVersionsComponents, before: Seen, 
 
   const newRelease = beginRelease()
   const seen = new Map([...waiting.keys()].map((id) => [id, before.get(id) ?? newRelease]))
-  for (const page of splitList([...seen])) {
+  for (const page of splitList([...seen], MAX_CIDS_PER_REQUEST)) {
     const successors: Successor[] = []
     for (const [id, release] of page) {
       const found = await findRequest({ consensus }, id, { signal }, 'local')
@@ -150,7 +158,7 @@ async function waitingRequests(consensus: Pick<Consensus, 'state'>, signal: Abor
 
 /** Cancels the removals that a lower `keep` has caused. */
 async function keepOutdated(components: OldVersionsComponents, waiting: Waiting, signal: AbortSignal): Promise<void> {
-  for (const part of splitList([...waiting.values()].flat())) {
+  for (const part of splitList([...waiting.values()].flat(), MAX_CIDS_PER_REQUEST)) {
     await using view = await components.consensus.state({ signal })
     const records = await view.find(part.map(({ cid }) => cid))
     const settings = await view.settings(part)

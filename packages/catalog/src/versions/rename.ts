@@ -14,7 +14,7 @@ import {
   type WriteOptions,
   type Written,
 } from '@pinset/interface'
-import { cidKey, isReservedOwner } from '@pinset/model'
+import { cidKey, isReservedOwner, retryOnConflict } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { reservedOwner } from '../checks/reserved-owners.ts'
@@ -44,10 +44,7 @@ export async function rename(components: VersionComponents, target: Target, opti
   checkText('the new name', to, PIN_LIMITS.maxNameBytes)
   if (name === '' || to === '' || to === name) throw new InvalidRequestError('give the name, and a different new name')
 
-  for (;;) {
-    const written = await move(components, target, await plan(components, target, options), options)
-    if (written !== undefined) return written
-  }
+  return await retryOnConflict(async () => move(components, target, await plan(components, target, options), options))
 }
 
 /** @throws {RefusedError} when a rename to this name is unfinished, so that the name lacks its settings. */
@@ -81,13 +78,13 @@ async function plan({ consensus }: VersionComponents, target: Target, { signal }
   return { cids: [...cids.values()], settings, revision: view.revision }
 }
 
-/** @returns undefined if one of the names has changed meanwhile. */
+/** @returns `'conflict'` if one of the names has changed meanwhile. */
 async function move(
   { consensus }: VersionComponents,
   { owner, name, to }: Target,
   { cids, settings, revision: readRevision }: Plan,
   { actor, signal }: Options,
-): Promise<Written | undefined> {
+): Promise<Written | 'conflict'> {
   const visibility = settings?.visibility === 'private' ? 'private' : undefined
   const unfinished: NameSettings = { ...NO_SETTINGS, visibility, renamedFrom: name }
 
@@ -102,7 +99,7 @@ async function move(
 
     const written = await consensus.logRename(step, { names, ifNameUnchangedSince: revision, actor, signal })
     if (written.outcome.kind === 'refused') throw new RefusedError(`${name} was not renamed: ${written.outcome.reason}`)
-    if (written.outcome.kind === 'conflict') return undefined
+    if (written.outcome.kind === 'conflict') return 'conflict'
     revision = written.revision
   }
   return { revision }

@@ -14,7 +14,7 @@ import {
   type StoredRequest,
   type Written,
 } from '@pinset/interface'
-import { cidOfRequestId, type FoundRequest, requestWithId } from '@pinset/model'
+import { cidOfRequestId, type FoundRequest, requestWithId, retryOnConflict } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 interface RecordOptions extends GateOptions {
@@ -80,7 +80,7 @@ export async function setSuccessor(
   options: SuccessorOptions,
 ): Promise<Written | undefined> {
   const { actor, causedByKeep, signal } = options
-  for (;;) {
+  return await retryOnConflict(async () => {
     const found = await findRequest({ consensus }, id, options)
     if (found === undefined || options.onlyIf?.(found.request) === false) return undefined
 
@@ -88,6 +88,6 @@ export async function setSuccessor(
     const writing = { actor, signal, ifModifiedIndex: found.record.modifiedIndex }
     const { outcome, revision } = await consensus.logSuccessor(id, { successor, causedByKeep }, writing)
     if (outcome.kind === 'refused') throw new RefusedError(`${cid.toString()} was not changed: ${outcome.reason}`)
-    if (outcome.kind === 'pinned') return { revision }
-  }
+    return outcome.kind === 'pinned' ? { revision } : 'conflict'
+  })
 }

@@ -20,7 +20,7 @@ import {
   type VersionWriteOptions,
 } from '@pinset/interface'
 import { explainNoLeader } from '@pinset/members'
-import { allocationsOf, requestIdOf } from '@pinset/model'
+import { allocationsOf, requestIdOf, retryOnConflict } from '@pinset/model'
 
 import { checkSettings } from '../checks/validate-pin.ts'
 import { decide, type Decision, hasFactors } from './decide-version.ts'
@@ -139,7 +139,7 @@ export async function writeVersion(
 ): Promise<Committed<VersionOutcome>> {
   const { signal } = options
   let { minRevision } = options
-  for (;;) {
+  return await retryOnConflict(async () => {
     const consistency = minRevision === undefined ? 'linearizable' : 'local'
     await using view = await components.consensus.state({ consistency, minRevision, signal }).catch(explainNoLeader)
     const read = await readName(view, await findWanted(view), options)
@@ -152,8 +152,10 @@ export async function writeVersion(
     const written = await attemptVersion(components, view, read, { ...options, retriesOnConflict })
     const isFinal = unmet !== undefined || isRepetition(written.revision, read, options)
     if (written.outcome.kind !== 'conflict' || isFinal) return written
+
     minRevision = written.revision
-  }
+    return 'conflict'
+  })
 }
 
 /** Decides and writes once. Closes the view before the write. */

@@ -7,7 +7,7 @@
 import { type AbortOptions, type Consensus, type Member, NoSpaceError, type PeerId } from '@pinset/interface'
 import type { MemberReports } from '@pinset/members'
 import { bytesText, nameOf } from '@pinset/model'
-import { setTimeout as delay } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 /** LevelDB merges up to about 25 MB of tables at a time. */
 const MIN_FREE_BYTES = 48 << 20
@@ -98,7 +98,7 @@ export class LogReserve {
     }
 
     const refreshing = reports.refresh(member, validMs(reported()))
-    if (refreshing !== null) this.#waits.set(member.peerId, Promise.race([refreshing, delay(WAIT_MS)]))
+    if (refreshing !== null) this.#waits.set(member.peerId, Promise.race([refreshing, sleep(WAIT_MS)]))
     await this.#waits.get(member.peerId)
     return reported()
   }

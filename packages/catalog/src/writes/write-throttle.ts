@@ -7,7 +7,7 @@
  */
 import type { AbortOptions, Consensus } from '@pinset/interface'
 import type { MemberReports } from '@pinset/members'
-import { setTimeout as delay } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { raceSignal } from 'race-signal'
 
 export interface WriteThrottleComponents {
@@ -61,7 +61,7 @@ export class WriteThrottle {
     try {
       while (await this.#areBehind(signal)) {
         this.#pause ??= Promise.withResolvers()
-        await delay(pollMs, undefined, { signal })
+        await sleep(pollMs, undefined, { signal })
       }
     } catch {
       // The pause has reached its limit, or this peer has stopped.

@@ -7,7 +7,7 @@
 import type { AddedRoot, ClientAddOptions, PinsetClient } from '@pinset/client'
 import { type Block, carHeader, carSection, multihashKey } from '@pinset/dag'
 import { MAX_CIDS_ASKED } from '@pinset/interface'
-import { parseCid } from '@pinset/model'
+import { parseCid, sumBy } from '@pinset/model'
 import { joinSmall, release } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import { once } from 'node:events'
@@ -120,7 +120,7 @@ export class BlockSender {
 
     const body = this.#request?.body ?? this.#begin()
     if (body.writableNeedDrain) await once(body, 'drain', { signal: this.signal })
-    this.#requestBytes += pieces.reduce((sum, { byteLength }) => sum + byteLength, 0)
+    this.#requestBytes += sumBy(pieces, ({ byteLength }) => byteLength)
     for (const piece of pieces) body.write(piece)
 
     if (this.#requestBytes >= this.#init.partBytes) await this.#endRequest()
@@ -166,7 +166,7 @@ export async function pinRoots(
   options: ClientAddOptions,
   sections: readonly Uint8Array[] = [],
 ): Promise<AddedRoot> {
-  const sectionBytes = sections.reduce((sum, { byteLength }) => sum + byteLength, 0)
+  const sectionBytes = sumBy(sections, ({ byteLength }) => byteLength)
   // A request without blocks needs no room.
   const expectedBytes = sectionBytes === 0 ? 0 : (options.expectedBytes ?? sectionBytes)
   const [added] = await client.addCar([carHeader(roots), ...sections], { ...options, expectedBytes })

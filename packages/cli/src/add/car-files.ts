@@ -1,7 +1,7 @@
 /** `pinset add --format car`. All files go into one request, because a DAG may be spread over several of them. */
 import type { AddedRoot, ClientAddOptions } from '@pinset/client'
 import { readCar, splitCar } from '@pinset/dag'
-import { countText } from '@pinset/model'
+import { countText, sumBy } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 import { closeSync, createReadStream, fstatSync, openSync, statSync } from 'node:fs'
@@ -30,7 +30,7 @@ export async function uploadCarFiles(
   storedBytes: number,
 ): Promise<Uploaded> {
   const { client } = context
-  const totalBytes = paths.reduce((sum, path) => sum + sizeOf(path), 0)
+  const totalBytes = sumBy(paths, sizeOf)
   const report = transferReporter(context, 'adding')
   let bytes = 0
 

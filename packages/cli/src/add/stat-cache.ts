@@ -4,6 +4,7 @@
  * There is one cache file for each source and set of CID options. It has one line for each directory, with a checksum.
  * A line that is damaged or missing only costs time. The cache says nothing about what a peer stores.
  */
+import { splitList } from '@pinset/model'
 import { hash, randomUUID } from 'node:crypto'
 import fs, { type Stats } from 'node:fs'
 import { homedir } from 'node:os'
@@ -120,10 +121,7 @@ export class StatCache {
 
       const fd = fs.openSync(temporary, 'wx', 0o600)
       try {
-        const lines = [...this.#lines.values()]
-        for (let at = 0; at < lines.length; at += LINES_PER_WRITE) {
-          fs.writevSync(fd, lines.slice(at, at + LINES_PER_WRITE))
-        }
+        for (const lines of splitList([...this.#lines.values()], LINES_PER_WRITE)) fs.writevSync(fd, lines)
       } finally {
         fs.closeSync(fd)
       }

@@ -2,7 +2,7 @@
 import type { AddedRoot, ClientAddOptions, ListedRequest } from '@pinset/client'
 import { ADDED, CHUNKER } from '@pinset/endpoints'
 import { type AddedEntry, HASH_NAMES, PROFILE_NAMES, type UnixfsOptions } from '@pinset/interface'
-import { bytesText, countCopies, countText, SAFE_COPIES, visibilityOf } from '@pinset/model'
+import { bytesText, countCopies, countText, SAFE_COPIES, sumBy, visibilityOf } from '@pinset/model'
 import { existsSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
 
@@ -305,7 +305,7 @@ async function findReplicationFactor(
 }
 
 function sumBytes(versions: readonly ListedRequest[]): number {
-  return versions.reduce((sum, { bytes }) => sum + (bytes ?? Infinity), 0)
+  return sumBy(versions, ({ bytes }) => bytes ?? Infinity)
 }
 
 /**

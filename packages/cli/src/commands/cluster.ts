@@ -15,7 +15,7 @@ import {
   obstacleTexts,
   silentNames,
 } from '@pinset/model'
-import { setTimeout } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 import type { Command } from '../command.ts'
 import { NOT_JOINED } from '../connection/target.ts'
@@ -168,7 +168,7 @@ async function newSecret(context: Context): Promise<void> {
   const deadlineMs = performance.now() + SECRET_WAIT_MS
   let status = await client.cluster()
   while (status.secretIsChanging && performance.now() < deadlineMs) {
-    await setTimeout(100, undefined, { signal })
+    await sleep(100, undefined, { signal })
     status = await client.cluster()
   }
 

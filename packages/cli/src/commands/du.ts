@@ -1,7 +1,7 @@
 /** `pinset du`. */
 import { USAGE_LINE } from '@pinset/endpoints'
 import { type Usage, USAGE_GROUPS, type UsageGroup } from '@pinset/interface'
-import { bytesText, countText, ownerToName, sizeText, sumText } from '@pinset/model'
+import { bytesText, countText, ownerToName, sizeText, sumBy, sumText } from '@pinset/model'
 
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
@@ -59,7 +59,7 @@ async function du(context: Context, by: UsageGroup): Promise<void> {
     return context.note(seesDisks ? `${SHARED} ${DISK}` : SHARED)
   }
 
-  const sum = (field: 'pins' | 'bytes' | 'unknownSizes'): number => usages.reduce((all, each) => all + each[field], 0)
+  const sum = (field: 'pins' | 'bytes' | 'unknownSizes'): number => sumBy(usages, (each) => each[field])
   const total = sumText({ bytes: sum('bytes'), unknownSizes: sum('unknownSizes') })
   const next = seesDisks ? 'See the disks with `pinset du peer`.' : 'See your quota with `pinset users me`.'
   context.note(`${countText(sum('pins'), 'pin')}: ${total}. ${SHARED} ${next}`)

@@ -13,6 +13,7 @@ import {
   shardsText,
   sharedNodeText,
   sizeText,
+  sumBy,
   visibilityOf,
   withOwnShards,
 } from '@pinset/model'
@@ -239,18 +240,18 @@ export function countArrived({ peers, shards }: Pick<GlobalPinInfo, 'peers' | 's
   if (shards === undefined) return fetchedOn(peers)
   return {
     blocks: 0,
-    bytes: shards.holders.reduce((sum, { arrivedBytes }) => sum + arrivedBytes, 0),
-    totalBytes: shards.holders.reduce((sum, { bytes }) => sum + bytes, 0),
+    bytes: sumBy(shards.holders, ({ arrivedBytes }) => arrivedBytes),
+    totalBytes: sumBy(shards.holders, ({ bytes }) => bytes),
   }
 }
 
 function fetchedOn(peers: readonly PinInfo[]): Arrived {
   const arriving = peers.flatMap(({ progress }) => progress ?? [])
   return {
-    blocks: arriving.reduce((sum, { blocks }) => sum + blocks, 0),
-    bytes: arriving.reduce((sum, { bytes }) => sum + bytes, 0),
+    blocks: sumBy(arriving, ({ blocks }) => blocks),
+    bytes: sumBy(arriving, ({ bytes }) => bytes),
     totalBytes: arriving.every(({ totalBytes }) => totalBytes !== undefined)
-      ? arriving.reduce((sum, { totalBytes = 0 }) => sum + totalBytes, 0)
+      ? sumBy(arriving, ({ totalBytes = 0 }) => totalBytes)
       : undefined,
   }
 }

@@ -1,6 +1,6 @@
 import type { ClusterPins, Consensus, Member, Rpc } from '@pinset/interface'
-import { askMembers, splitList } from '@pinset/members'
-import { cidKey, shardsOf } from '@pinset/model'
+import { askMembers, MAX_CIDS_PER_REQUEST } from '@pinset/members'
+import { cidKey, shardsOf, splitList } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { RETRY } from '../calls.ts'
@@ -17,7 +17,7 @@ export async function retryPins(
     return cids.filter((_, at) => !responses.some(({ response }) => response?.[at]))
   }
   const findLacking = async (cids: readonly CID[]): Promise<readonly CID[]> =>
-    (await Promise.all(splitList(cids).map(askPage))).flat()
+    (await Promise.all(splitList(cids, MAX_CIDS_PER_REQUEST).map(askPage))).flat()
   if (!consensus.hasShards()) return await findLacking(pins)
 
   const { records } = await consensus.find(pins, { signal })

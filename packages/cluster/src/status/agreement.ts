@@ -7,7 +7,7 @@
 import type { AbortOptions, Consensus, PeerId, PinsetAgreement, Rpc } from '@pinset/interface'
 import { askMembers } from '@pinset/members'
 import { CONSENSUS_METHODS } from '@pinset/replica/internal'
-import { setTimeout as delay } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 /** How long to wait until all members know the same revision. */
 const AGREEMENT_TIMEOUT_MS = 10_000
@@ -39,7 +39,7 @@ export async function compareMembers(
     const known = [...checksums.values()]
     const revision = newestCommon(known, known.length)
     if (revision === 0 && performance.now() < deadlineMs) {
-      await delay(PAUSE_MS, undefined, { signal })
+      await sleep(PAUSE_MS, undefined, { signal })
       continue
     }
 

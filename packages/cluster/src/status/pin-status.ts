@@ -31,7 +31,6 @@ import {
   mergeUnfinished,
   type PeerResponse,
   type PinInfoResponse,
-  splitList,
   UNFINISHED,
   UnfinishedPins,
 } from '@pinset/members'
@@ -43,6 +42,7 @@ import {
   isShard,
   rootsOfShard,
   shardsOf,
+  splitList,
   UNFINISHED_STATUSES,
   UNPINNING_STATUSES,
 } from '@pinset/model'
@@ -324,7 +324,7 @@ class Listing {
       const found = await this.#askStatus(peerId, cids)
       for (const [at, row] of rows.entries()) responses[row] = found[at]
     }
-    await Promise.all(splitList(open).map(ask))
+    await Promise.all(splitList(open, MAX_CIDS_PER_REQUEST).map(ask))
     return responses
   }
 

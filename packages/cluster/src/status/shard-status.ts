@@ -1,6 +1,6 @@
 /** The copies of a sharded pin are those of its weakest shard. */
 import type { GlobalPinInfo, PeerId, ShardHolder } from '@pinset/interface'
-import { countCopies, isAllocatedTo } from '@pinset/model'
+import { countCopies, isAllocatedTo, sumBy } from '@pinset/model'
 
 /**
  * Returns the status of a sharded pin: the peers of its weakest shard, and the counts of all shards.
@@ -26,7 +26,7 @@ export function withWeakestShard(
     total: shards.length,
     complete: shards.filter(isFinished).length,
     missing: missing.map(({ cid }) => cid),
-    missingBytes: missing.reduce((sum, { bytes = 0 }) => sum + bytes, 0),
+    missingBytes: sumBy(missing, ({ bytes = 0 }) => bytes),
     holders: listHolders(shards),
   }
 

@@ -20,7 +20,7 @@ import {
   type UnpinOutcome,
   USER_LIMITS,
 } from '@pinset/interface'
-import { allocationsOf, cidOfRequestId, haveSameOptions, shardsOf, toPlacement } from '@pinset/model'
+import { allocationsOf, cidOfRequestId, haveSameOptions, shardsOf, sumBy, toPlacement } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import { LOG_LIMITS, logField } from '@pinset/replica/internal'
 import type { CID } from 'multiformats/cid'
@@ -143,7 +143,7 @@ const pinList = z
       const { length } = context.value[column]
       if (length !== 0 && length !== cids.length) field.refuse(context, `${length} for ${cids.length} CIDs`, column)
     }
-    const count = runs.reduce((sum, run) => sum + run, 0)
+    const count = sumBy(runs, (run) => run)
     if (runs.length !== options.length || count !== cids.length) {
       field.refuse(
         context,

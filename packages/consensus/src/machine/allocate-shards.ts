@@ -1,6 +1,6 @@
 /** Chooses the peers for all shards of a pin, on the leader and before the log. */
 import type { PinRecord } from '@pinset/interface'
-import { shardsOf } from '@pinset/model'
+import { shardsOf, sumBy } from '@pinset/model'
 import type { PrepareContext } from '@pinset/replica'
 
 import { type LoggedRequest, shardToRequest } from '../codec/pin-codec.ts'
@@ -40,7 +40,7 @@ export async function allocateShards(
   const max = Math.max(request.replicationFactorMax, record?.pin.replicationFactorMax ?? -1)
   if (max === -1) return shards.map((shard) => ({ ...shard, allocations: [] }))
 
-  const root = { cid: request.cid, bytes: shards.reduce((sum, { bytes = 0 }) => sum + bytes, 0) }
+  const root = { cid: request.cid, bytes: sumBy(shards, ({ bytes = 0 }) => bytes) }
   // More copies of a sharded pin need room. Given shards come with their planned peers.
   const needsRoom = given === undefined
   const wanted = request.replicationFactorMax

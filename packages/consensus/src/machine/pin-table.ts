@@ -17,6 +17,7 @@ import {
   ownedBy,
   requestIdOf,
   rootsOfShard,
+  sumBy,
 } from '@pinset/model'
 import { createCodec, field, pb } from '@pinset/protocol'
 import type { ApplyContext, Table } from '@pinset/replica'
@@ -372,7 +373,7 @@ function isTooLarge(before: PinRow, after: PinRow, { owner }: Pick<StoredRequest
   if (length <= maxBytesPerCidAndOwner || length <= reservedRowBytes(before)) return false
 
   const owned = owner === '' ? [] : after.requests.filter((request) => request.owner === owner)
-  const ownedBytes = owned.reduce((sum, request) => sum + encodeRequest(request).length, 0)
+  const ownedBytes = sumBy(owned, (request) => encodeRequest(request).length)
   return length > maxBytesPerCid || ownedBytes > maxBytesPerCidAndOwner
 }
 

@@ -1,6 +1,6 @@
 /** Reads CAR files of version 1 and 2 with `@ipld/car`. Each length is checked before its bytes are read. */
 import { type BytesReader, readBlockHead, readHeader } from '@ipld/car/decoder'
-import { checkDecodedCid } from '@pinset/model'
+import { checkDecodedCid, sumBy } from '@pinset/model'
 import { allocate, LARGE_BYTES, release } from '@pinset/resources'
 import { CID } from 'multiformats/cid'
 
@@ -138,7 +138,7 @@ function acceptNullRoots(source: CarSource): BytesReader {
 }
 
 function joinAndRelease(pieces: readonly Uint8Array[]): Uint8Array {
-  const joined = allocate(pieces.reduce((bytes, { length }) => bytes + length, 0))
+  const joined = allocate(sumBy(pieces, ({ length }) => length))
 
   let at = 0
   for (const piece of pieces) {

@@ -28,6 +28,7 @@ import {
   sharedNodeText,
   silentNames,
   spaceOf,
+  sumBy,
 } from '@pinset/model'
 
 import { allOf, byName, fullSentence, homeText, machinesText, oneOf, timeText } from './text.ts'
@@ -350,7 +351,7 @@ function describeIncompletePins(
   const waiting = machines.filter(({ missing }) => missing > 0)
   if (waiting.length === 0) return undefined
 
-  const bytes = waiting.reduce((sum, each) => sum + each.bytes, 0)
+  const bytes = sumBy(waiting, (each) => each.bytes)
   // Different machines may lack different pins. `copies` knows that, but stops counting at a limit.
   const count = Math.max(copies.unfinished, ...waiting.map(({ missing }) => missing))
   const pins = countText(count, 'pin')
@@ -382,7 +383,7 @@ function describeIncompletePins(
   }
 
   const target = waiting.length === members.length ? 'all machines' : machinesText(waiting.map(({ name }) => name))
-  const totalBytes = waiting.reduce((sum, each) => sum + (each.totalBytes ?? Number.NaN), 0)
+  const totalBytes = sumBy(waiting, (each) => each.totalBytes ?? Number.NaN)
   const arrived = Number.isNaN(totalBytes) ? bytesText(bytes) : `${bytesText(bytes)} of ${bytesText(totalBytes)}`
   return {
     tone: 'busy',

@@ -1,6 +1,6 @@
 /** Adds files and folders to the cluster, one after the other. */
 import { type AddedRoot, createClient, type Fetch, SecretFilesError } from '@pinset/client'
-import { numberText } from '@pinset/model'
+import { numberText, sumBy } from '@pinset/model'
 import { signal } from '@preact/signals'
 
 import type { Chosen, ChosenFile } from './chosen-files.ts'
@@ -51,7 +51,7 @@ export class Uploads {
     const added = all.map((chosen, at): Upload => ({
       id: this.#lastId + 1 + at,
       chosen,
-      totalBytes: chosen.files.reduce((sum, { file }) => sum + (file instanceof File ? file.size : 0), 0),
+      totalBytes: sumBy(chosen.files, ({ file }) => (file instanceof File ? file.size : 0)),
       state: { kind: 'waiting' },
       isConfirmed,
       missing: new Set(chosen.files.filter(({ file }) => file === 'unreadable')),

@@ -21,7 +21,7 @@ import {
   type StatOptions,
   type WantedPin,
 } from '@pinset/interface'
-import { parseCid } from '@pinset/model'
+import { parseCid, splitList } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
@@ -144,8 +144,8 @@ export class KuboBlocks {
     const asked = cids.map(({ multihash }) => CID.createV1(RAW, multihash).toString())
     const missing = new Set<string | undefined>()
 
-    for (let at = 0; at < asked.length; at += CIDS_PER_CALL) {
-      const call = { query: { arg: asked.slice(at, at + CIDS_PER_CALL), offline: true }, signal }
+    for (const batch of splitList(asked, CIDS_PER_CALL)) {
+      const call = { query: { arg: batch, offline: true }, signal }
       try {
         for await (const { Err } of this.#rpc.values<{ readonly Err: string }>('refs', call)) {
           missing.add(/could not find (\w+)/u.exec(Err)?.[1])
@@ -161,8 +161,8 @@ export class KuboBlocks {
   /** The sizes of stored raw blocks, by CID, with one call for many. A call that fails gives no sizes. */
   async measureRaw(cids: readonly CID[], signal: AbortSignal | undefined): Promise<ReadonlyMap<string, number>> {
     const sizes = new Map<string, number>()
-    for (let at = 0; at < cids.length; at += CIDS_PER_CALL) {
-      const query = { arg: cids.slice(at, at + CIDS_PER_CALL).map(String), offline: true, progress: false }
+    for (const batch of splitList(cids, CIDS_PER_CALL)) {
+      const query = { arg: batch.map(String), offline: true, progress: false }
       const found = await this.#rpc.value<DagStats>('dag/stat', { query, signal }).catch(missingIfRefused)
       if (found === 'missing') continue
 

@@ -39,7 +39,7 @@ import { encodeUpload, parseCid } from '@pinset/model'
 import { NameResolver } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
 import { Readable } from 'node:stream'
-import { setTimeout as delay } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 import pLimit from 'p-limit'
 
 import type { ConnectorInit } from '../connector-init.ts'
@@ -180,7 +180,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
 
     this.#measuring ??= this.#storage().catch(() => undefined)
     const measuring = this.#measuring
-    const storage = await Promise.race([measuring, delay(MEASURE_MS, 'late' as const, { ref: false })])
+    const storage = await Promise.race([measuring, sleep(MEASURE_MS, 'late' as const, { ref: false })])
     if (storage === 'late') return { identity, store, storage: undefined, ...faults }
 
     if (this.#measuring === measuring) this.#measuring = undefined

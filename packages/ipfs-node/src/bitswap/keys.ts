@@ -1,5 +1,6 @@
 /** How Bitswap identifies blocks. */
 import { multihashKey } from '@pinset/dag'
+import { sumBy } from '@pinset/model'
 import { varint } from 'multiformats'
 import type { CID } from 'multiformats/cid'
 
@@ -14,7 +15,7 @@ export function cidPrefix(cid: CID): Uint8Array<ArrayBuffer> {
 }
 
 export function varints(...numbers: readonly number[]): Uint8Array<ArrayBuffer> {
-  const bytes = new Uint8Array(numbers.reduce((sum, number) => sum + varint.encodingLength(number), 0))
+  const bytes = new Uint8Array(sumBy(numbers, (number) => varint.encodingLength(number)))
   let offset = 0
   for (const number of numbers) {
     varint.encodeTo(number, bytes, offset)

@@ -1,8 +1,9 @@
 /** Writes the blocks of all transfers in batches, one at a time. Decides which transfer fails when space runs out. */
 import { type Block, MAX_BLOCK_BYTES, multihashKey } from '@pinset/dag'
 import { isErrno, NoSpaceError } from '@pinset/interface'
+import { sumBy } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
-import { setTimeout } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 import { NodeError } from '../errors.ts'
 import type { BlockDisk, NewBlock } from './block-disk.ts'
@@ -194,7 +195,7 @@ export class BatchWriter {
       if (latest !== undefined) return latest
 
       tentative = tentative.filter((fetch) => !isStalled(fetch) && transfers.list().includes(fetch))
-      if (tentative.length > 0) await setTimeout(WATCH_PAUSED_MS)
+      if (tentative.length > 0) await sleep(WATCH_PAUSED_MS)
     }
     return undefined
   }
@@ -216,7 +217,7 @@ export class BatchWriter {
 
     const next = this.#batch?.blocks ?? []
     const waiting = next.filter(({ cid, transfer }) => transfer === largest && this.#store.size(cid) === undefined)
-    const waitingBytes = waiting.reduce((sum, { bytes }) => sum + bytes.byteLength, 0)
+    const waitingBytes = sumBy(waiting, ({ bytes }) => bytes.byteLength)
     return lackingBytes + waitingBytes + countAllBytes(largest) - largest.receivedBytes
   }
 

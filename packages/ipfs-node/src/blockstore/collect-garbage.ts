@@ -13,6 +13,7 @@
  */
 import { RAW } from '@pinset/dag'
 import { PIN_LIMITS, type PinMode, type WantedRoots } from '@pinset/interface'
+import { sumBy } from '@pinset/model'
 import { varint } from 'multiformats'
 import * as Digest from 'multiformats/hashes/digest'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
@@ -283,7 +284,7 @@ class Collection {
   }
 
   #countDeadBytes(): number {
-    return this.#listPacks().reduce((sum, { deadBytes }) => sum + deadBytes, 0)
+    return sumBy(this.#listPacks(), ({ deadBytes }) => deadBytes)
   }
 }
 

@@ -2,6 +2,7 @@
  * A peer stores a snapshot next to its present state. Without room for it, the peer could not even learn that pins were
  * removed. So blocks leave as much space free as the databases of the peer use.
  */
+import { sumBy } from '@pinset/model'
 import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 
@@ -37,6 +38,6 @@ export class SnapshotReserve {
     const names = await readdir(directory, { recursive: true })
     // LevelDB deletes files at any time.
     const files = await Promise.all(names.map((name) => stat(join(directory, name)).catch(() => undefined)))
-    return files.reduce((sum, file) => sum + (file?.size ?? 0), 0)
+    return sumBy(files, (file) => file?.size ?? 0)
   }
 }

@@ -3,7 +3,7 @@
  *
  * The first count after a start searches all rows. Later counts read only the new rows and the garbage.
  */
-import { setImmediate, setTimeout } from 'node:timers/promises'
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 
 import { type BlockIndex, PAGE_IDS } from './block-index.ts'
 import { HAS_ONLY_LEASE, LEASED, type Leased, type MeasuredStore, sumLeases } from './measure-leases.ts'
@@ -56,7 +56,7 @@ export class SpaceMeter {
   /** Counts only after a change. With much garbage, the result may be some minutes old. */
   async refresh(): Promise<void> {
     if (this.#counting === undefined && performance.now() >= this.#idleUntilMs) {
-      await Promise.race([this.#startCount(), setTimeout(WAIT_MS, undefined, { ref: false })])
+      await Promise.race([this.#startCount(), sleep(WAIT_MS, undefined, { ref: false })])
     }
   }
 
@@ -70,7 +70,7 @@ export class SpaceMeter {
   async recount(): Promise<void> {
     // A running count may have missed the last changes.
     const counted = Promise.resolve(this.#counting).then(() => this.#startCount())
-    await Promise.race([counted, setTimeout(RECOUNT_WAIT_MS, undefined, { ref: false })])
+    await Promise.race([counted, sleep(RECOUNT_WAIT_MS, undefined, { ref: false })])
   }
 
   #startCount(): Promise<void> {

@@ -5,7 +5,7 @@
 import type { Block } from '@pinset/dag'
 import type { IpfsStorage, NoSpaceError } from '@pinset/interface'
 import { limitText } from '@pinset/ipfs-connector'
-import { createNoSpaceError, findSpaceRefusal, spaceOf } from '@pinset/model'
+import { createNoSpaceError, findSpaceRefusal, spaceOf, sumBy } from '@pinset/model'
 import { statfs } from 'node:fs/promises'
 
 import { type BlockDisk, MAX_PACK_BYTES } from './block-disk.ts'
@@ -73,8 +73,7 @@ export class StoreSpace {
       index: disk.index,
       // The peer reports only the rest of a running fetch as coming, so the part that has arrived is not reclaimable.
       isInUse: (row) => transfers.findHolders(row).some(isBegunFetch),
-      countBytesInUse: () =>
-        transfers.list().reduce((sum, each) => sum + (isBegunFetch(each) ? each.writtenBytes : 0), 0),
+      countBytesInUse: () => sumBy(transfers.list(), (each) => (isBegunFetch(each) ? each.writtenBytes : 0)),
     })
   }
 
@@ -180,7 +179,7 @@ export class StoreSpace {
     const freeBytes = Math.min((await this.#diskBytes()) - reservedBytes, maxBytes - this.#index.usage().bytes)
     // Stored blocks need no space. Look them up only if this matters.
     const counted = bytes > freeBytes ? this.#disk.absent(blocks) : blocks
-    const neededBytes = counted.reduce((sum, block) => sum + block.bytes.byteLength, 0)
+    const neededBytes = sumBy(counted, (block) => block.bytes.byteLength)
     if (neededBytes > 0 && neededBytes > freeBytes) return neededBytes - freeBytes
 
     this.#grantedBytes = Math.min(freeBytes - neededBytes, LOOK_AGAIN_BYTES)

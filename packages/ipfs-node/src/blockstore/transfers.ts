@@ -1,6 +1,7 @@
 /** The running pins, uploads and downloads. Garbage collection keeps their blocks. */
 import { multihashKey } from '@pinset/dag'
 import type { Logger } from '@pinset/interface'
+import { sumBy } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import type { BlockIndex, BlockRow } from './block-index.ts'
@@ -82,7 +83,7 @@ export class Transfers {
   /** See `Transfer.reserve`. */
   reserve(transfer: TransferState, bytes: number): void {
     const others = this.list().filter((other) => other !== transfer)
-    const reservedBytes = others.reduce((sum, other) => sum + countReservedBytes(other), 0)
+    const reservedBytes = sumBy(others, countReservedBytes)
     const isCompeting = reservedBytes > 0 && bytes >= NEGLIGIBLE_SHARE * reservedBytes
     transfer.claim = { kind: isCompeting ? 'competing' : 'reserved', totalBytes: transfer.receivedBytes + bytes }
     transfer.activeMs = performance.now()

@@ -11,6 +11,7 @@ import {
 } from '@pinset/dag'
 import { type ImportStats, IncompleteDagError, InvalidRequestError } from '@pinset/interface'
 import { type CallRequest, type FileRange, incompleteDag } from '@pinset/ipfs-connector'
+import { splitList } from '@pinset/model'
 import { allocate, LARGE_BYTES, release } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
@@ -40,10 +41,7 @@ export class Leases {
   }
 
   add(lease: string, roots: readonly CID[]): void {
-    const transfers: Transfer[] = []
-    for (let at = 0; at < roots.length; at += ROOTS_PER_TRANSFER) {
-      transfers.push(this.#node.store.begin(...roots.slice(at, at + ROOTS_PER_TRANSFER)))
-    }
+    const transfers = splitList(roots, ROOTS_PER_TRANSFER).map((part) => this.#node.store.begin(...part))
     if (roots.length > 0) this.#transfersByLease.set(lease, transfers)
   }
 

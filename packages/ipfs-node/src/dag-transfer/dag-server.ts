@@ -7,6 +7,7 @@
 import type { Stream } from '@libp2p/interface'
 import { MAX_BLOCK_BYTES, multihashKey } from '@pinset/dag'
 import { CorruptError, type Logger, NotAdmittedError } from '@pinset/interface'
+import { sumBy } from '@pinset/model'
 
 import { cidOfRow } from '../blockstore/block-index.ts'
 import type { BlockStore } from '../blockstore/block-store.ts'
@@ -84,7 +85,7 @@ export class DagServer {
     })
 
     const sizes = rows.map((row) => row?.length ?? 0)
-    const bytes = sizes.reduce((sum, size) => sum + size, 0)
+    const bytes = sumBy(sizes, (size) => size)
     if (bytes > MAX_BLOCK_BYTES) throw new CorruptError(`a request for ${bytes} bytes of blocks is too large`)
 
     const message = { sizes, referrals: [...referrals].map(([member, positions]) => ({ member, positions })), pending }

@@ -11,6 +11,7 @@
 import type { Connection, Libp2p } from '@libp2p/interface'
 import { findEmptyBlock, isBlockOf, multihashKey, RAW } from '@pinset/dag'
 import { type Endpoint, textToPeerId } from '@pinset/libp2p'
+import { backoffMs, sumBy } from '@pinset/model'
 import { release as releaseBuffer } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
@@ -34,8 +35,7 @@ const MAX_ATTEMPTS = 3
 /** Referred blocks wait this long for the window of the other receiver. Then the source may send them too. */
 const REFERRAL_TIMEOUT_MS = 2000
 /** Pauses between requests for a block that the other receiver is still fetching, and their limit in total. */
-const MIN_POLL_MS = 4
-const MAX_POLL_MS = 250
+const POLL_BACKOFF = { firstMs: 4, maxMs: 250, factor: 1.5 }
 const MAX_PENDING_MS = 120_000
 /** Referrals to a member are ignored for this time after its channel has failed. */
 const FAILED_MS = 30_000
@@ -296,7 +296,7 @@ export class DagTransfer {
     const failed: Listed[] = []
     let pending = blocks
 
-    for (let pauseMs = MIN_POLL_MS; performance.now() < untilMs; pauseMs *= 1.5) {
+    for (let polls = 0; performance.now() < untilMs; polls += 1) {
       if (holder === undefined) break
       const [client, release] = await acquireEither(holder, source, bytesOf(pending), signal)
       try {
@@ -308,7 +308,7 @@ export class DagTransfer {
         throw err
       }
       if (pending.length === 0) break
-      await sleep(Math.min(pauseMs, MAX_POLL_MS), undefined, { signal })
+      await sleep(backoffMs(polls, POLL_BACKOFF), undefined, { signal })
     }
 
     failed.push(...pending)
@@ -440,5 +440,5 @@ function takeBatch(queue: Listed[], maxBytes: number): Listed[] {
 }
 
 function bytesOf(blocks: readonly Listed[]): number {
-  return blocks.reduce((sum, { size }) => sum + size, 0)
+  return sumBy(blocks, ({ size }) => size)
 }

@@ -18,7 +18,7 @@ import {
 import { parseGateway } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
-import { setTimeout as delay } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { raceSignal } from 'race-signal'
 
 import type { Bitswap } from '../bitswap/bitswap.ts'
@@ -299,7 +299,7 @@ export class Pins {
       await bitswap.proveForeign?.(cid, session, signal)
       return store.index.links(cid)
     })
-    await delay(PROVE_AGAIN_MS, undefined, { signal })
+    await sleep(PROVE_AGAIN_MS, undefined, { signal })
   }
 
   async #add(pin: PinToAdd, session: Session, call: Call): Promise<CompleteCopy> {

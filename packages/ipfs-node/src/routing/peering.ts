@@ -13,6 +13,7 @@ import { isLoopback } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@pinset/interface'
 import { type Endpoint, multiaddrToEndpoint, textToMultiaddr, textToPeerId } from '@pinset/libp2p'
+import { backoffMs } from '@pinset/model'
 
 import { NodeError } from '../errors.ts'
 
@@ -25,8 +26,7 @@ interface Target {
   timer: ReturnType<typeof setTimeout> | undefined
 }
 
-const MIN_REDIAL_MS = 500
-const MAX_REDIAL_MS = 30_000
+const REDIAL_BACKOFF = { firstMs: 500, maxMs: 30_000 }
 const DIAL_TIMEOUT_MS = 10_000
 const MAX_TARGETS = 1024
 /** Lower than the limit of libp2p. */
@@ -97,7 +97,7 @@ export class Peering {
 
   readonly #onDisconnect = (event: CustomEvent<PeerId>): void => {
     const target = this.#targets.get(event.detail.toString())
-    if (target !== undefined) this.#schedule(target, MIN_REDIAL_MS)
+    if (target !== undefined) this.#schedule(target, REDIAL_BACKOFF.firstMs)
   }
 
   readonly #onOpen = (event: CustomEvent<Connection>): void => {
@@ -141,7 +141,7 @@ export class Peering {
     } catch (err) {
       target.hasMoved ||= force
       target.failures += 1
-      const delayMs = Math.min(MAX_REDIAL_MS, MIN_REDIAL_MS * 2 ** Math.min(target.failures, 10))
+      const delayMs = backoffMs(target.failures, REDIAL_BACKOFF)
       const ipfsPeer = target.id.toString()
       this.#logger.debug('An IPFS node cannot be reached; trying again later.', { ipfsPeer, delayMs, err })
       if (this.#targets.get(ipfsPeer) === target) this.#schedule(target, delayMs * (0.75 + Math.random() * 0.25))

@@ -24,13 +24,6 @@ const MAX_ADDRESSES = 256
 /** For work that grows with the data. The call ends when the member or its IPFS node no longer responds. */
 export const UNTIL_DONE = { timeoutMs: Infinity }
 
-/** Divides a list into parts that fit into one message each. */
-export function splitList<Item>(items: readonly Item[], size = MAX_CIDS_PER_REQUEST): readonly (readonly Item[])[] {
-  return Array.from({ length: Math.ceil(items.length / size) }, (_, part) =>
-    items.slice(part * size, (part + 1) * size),
-  )
-}
-
 /** Compares CIDs by their bytes. The pinset and the lists of unfinished CIDs have this order. */
 export function byBytes(a: CID, b: CID): number {
   return Buffer.compare(a.bytes, b.bytes)

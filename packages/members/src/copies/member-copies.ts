@@ -12,6 +12,7 @@ import {
   type Rpc,
   type StatOptions,
 } from '@pinset/interface'
+import { splitList } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import {
@@ -20,7 +21,6 @@ import {
   type CopyStatus,
   MAX_CIDS_PER_REQUEST,
   OVERLAP,
-  splitList,
   STAT,
   type StatResponse,
   STATUS,
@@ -55,7 +55,7 @@ export async function askStatus(
   const method = { ...STATUS, timeoutMs, isQuick: timeoutMs <= STATUS.timeoutMs }
   const ask = (page: readonly CID[]): Promise<readonly CopyStatus[]> =>
     rpc.call(peerId, method, { cids: page, isRecordEnough, withNodePins }, { signal })
-  return await askPages(peerId, splitList(cids), ask, signal)
+  return await askPages(peerId, splitList(cids, MAX_CIDS_PER_REQUEST), ask, signal)
 }
 
 /** Like `askStatus`, but `pinned` means that the member has hashed the bytes for this release. */

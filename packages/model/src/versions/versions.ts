@@ -12,10 +12,10 @@ import {
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
+import { inBatches } from '../collections/streams.ts'
 import { bytesKey } from '../parsers/cid.ts'
 import { requestIdOf } from '../pin-request.ts'
 import { allocationsOf, shardsOf, withFactors } from '../pin.ts'
-import { inBatches } from '../streams.ts'
 import { findSettings, nameKey } from './name-settings.ts'
 
 /** One read of the view has this many CIDs. */

@@ -4,7 +4,7 @@
  */
 import type { AllocationRequest } from '@pinset/consensus'
 import { type PeerId, RefusedError } from '@pinset/interface'
-import { allocationsOf, bytesText, countNodes, countText, nameOf, visibilityOf } from '@pinset/model'
+import { allocationsOf, bytesText, countNodes, countText, nameOf, sumBy, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 /** How much of a unit one member has. */
@@ -171,7 +171,7 @@ export function addLoad(candidate: Candidate, bytes: number): Candidate {
 /** The average of the known values. */
 export function averageOf(values: readonly (number | null | undefined)[]): number | undefined {
   const known = values.filter((value) => typeof value === 'number')
-  return known.length === 0 ? undefined : known.reduce((sum, value) => sum + value, 0) / known.length
+  return known.length === 0 ? undefined : sumBy(known, (value) => value) / known.length
 }
 
 /** Why this peer cannot get a new copy of the pin. Null: it can. */
@@ -262,7 +262,7 @@ function preferences(candidate: Candidate, chosen: readonly Candidate[], request
     isIn(request.related),
     -Math.floor((4 * (part?.storedBytes ?? 0)) / (request.bytes || Infinity)), // a few stored blocks do not count
     Number(deletesWithoutNeed(candidate, request)),
-    Object.keys(tags).reduce((sum, tag) => sum + countSame(tag), 0),
+    sumBy(Object.keys(tags), countSame),
   ]
 }
 

@@ -22,7 +22,7 @@ import {
   RefusedError,
   type Rpc,
 } from '@pinset/interface'
-import { allocationsOf, cidKey, countText, isShard, nameOf, rootsOfShard } from '@pinset/model'
+import { allocationsOf, cidKey, countText, isShard, nameOf, rootsOfShard, sumBy } from '@pinset/model'
 import { delay } from '@pinset/replica/internal'
 import { Worker } from '@pinset/resources'
 
@@ -156,7 +156,7 @@ export class Allocator {
 
   /** How many copies need another peer, and got none at the last attempt. Has no meaning if this peer does not lead. */
   get unplacedCopies(): number {
-    return [...this.#attempts.values()].reduce((sum, { failures }) => sum + failures, 0)
+    return sumBy(this.#attempts.values(), ({ failures }) => failures)
   }
 
   /** Runs while this peer leads. */

@@ -1,7 +1,7 @@
 /** Runs on the leader: gives the planner its facts about pins, uploads and moves, and reserves what it decides. */
 import type { AllocationRequest } from '@pinset/consensus'
 import { type Consensus, OverloadedError, type PeerId, type Pin, RefusedError } from '@pinset/interface'
-import { allocationsOf, bytesText } from '@pinset/model'
+import { allocationsOf, backoffMs, bytesText, sumBy } from '@pinset/model'
 import { type Clock, delay } from '@pinset/replica/internal'
 import type { CID } from 'multiformats/cid'
 
@@ -9,7 +9,6 @@ import { addLoad, type Candidate, type Unit, withoutQueue } from './allocate.ts'
 import type { Candidates } from './candidates.ts'
 import { type MovePlan, type MoveRules, planMove, toMovingUnit } from './plan-move.ts'
 import { type Decision, type Demand, plan, type Shares, isHealthy } from './plan.ts'
-import { sum } from './sum.ts'
 import { RESERVATION_MS, UploadReservations } from './upload-reservations.ts'
 import { lackingBytes, subtractReserved } from './version-groups.ts'
 
@@ -52,7 +51,7 @@ const RECENT_MS = 100
 const SAFE_SHARE = 0.01
 /** How long a plan waits for room that is only reserved or queued. It outlasts the reservation of a dead sender. */
 const SETTLE_MS = RESERVATION_MS + 4_000
-const SETTLE_PAUSE_MS = { first: 200, max: 1_000 }
+const SETTLE_BACKOFF = { firstMs: 200, maxMs: 1_000 }
 const NO_CANDIDATES = { candidates: [] as readonly Candidate[], membershipIndex: 0, untilMs: 0 }
 
 export class Placer {
@@ -104,12 +103,12 @@ export class Placer {
     let admission = decide()
     if (isEstimate || !isSafe(admission)) {
       const untilMs = clock.nowMs() + SETTLE_MS
-      for (let pauseMs = SETTLE_PAUSE_MS.first; ; pauseMs = Math.min(2 * pauseMs, SETTLE_PAUSE_MS.max)) {
+      for (let retries = 0; ; retries += 1) {
         const isSettled = await members.measure(signal)
         admission = decide()
         if (clock.nowMs() >= untilMs || !mayImprove(demand, admission, isSettled)) break
 
-        await delay(clock, pauseMs, signal)
+        await delay(clock, backoffMs(retries, SETTLE_BACKOFF), signal)
       }
     }
 
@@ -264,6 +263,6 @@ function toEmpty(candidate: Candidate): Candidate {
 }
 
 function explainWaitingBytes(candidates: readonly Candidate[]): string {
-  const bytes = sum(candidates, ({ roomBytes = 0, freeBytes }) => roomBytes - (freeBytes ?? 0))
+  const bytes = sumBy(candidates, ({ roomBytes = 0, freeBytes }) => roomBytes - (freeBytes ?? 0))
   return bytes > 0 ? ` (Running uploads and copies have reserved ${bytesText(bytes)}.)` : ''
 }

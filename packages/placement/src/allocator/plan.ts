@@ -1,6 +1,6 @@
 /** The planner: whether content fits, whole or as shards, and where. It is pure. See docs/decisions/allocations.md. */
 import { type PeerId, RefusedError } from '@pinset/interface'
-import { bytesText, countText } from '@pinset/model'
+import { bytesText, countText, sumBy } from '@pinset/model'
 
 import {
   addLoad,
@@ -13,7 +13,6 @@ import {
   countsAsHolder,
   type Unit,
 } from './allocate.ts'
-import { sum } from './sum.ts'
 
 export type Demand =
   /** `whole`: in one piece. `divided`: as shards that are not cut yet. `any`: whole if it fits without waste. */
@@ -111,7 +110,7 @@ function planCut(unit: Unit, members: readonly Candidate[]): Decision {
     return { kind: 'refused', reason: 'too few peers have reported their space; try again in a moment', lacks: 'peers' }
   }
 
-  const usableBytes = sum(disks, ({ ownBytes, maxBytes }) => ownBytes + maxBytes)
+  const usableBytes = sumBy(disks, ({ ownBytes, maxBytes }) => ownBytes + maxBytes)
   if (usableBytes < bytes * copies) {
     const reason = `${countText(copies, 'copy', 'copies')} of ${bytesText(bytes)} cannot fit: that is ${bytesText(copies * bytes)} in all, and the peers can take ${bytesText(usableBytes)}, because each keeps a reserve. Add a peer, remove pins, or choose fewer copies with --replication.`
     return { kind: 'refused', reason, lacks: 'room' }
@@ -119,7 +118,7 @@ function planCut(unit: Unit, members: readonly Candidate[]): Decision {
 
   const fill = ({ member: { capacityBytes = 0, loadBytes = 0 }, maxBytes }: Disk, share: number): number =>
     Math.min(maxBytes, Math.max(0, share * capacityBytes - loadBytes))
-  const level = findLimit(1, (share) => sum(disks, (disk) => disk.ownBytes + fill(disk, share)) < bytes * copies)
+  const level = findLimit(1, (share) => sumBy(disks, (disk) => disk.ownBytes + fill(disk, share)) < bytes * copies)
   return { kind: 'cut', reserved: new Map(disks.map((disk) => [disk.member.peerId, Math.round(fill(disk, level))])) }
 }
 
@@ -270,10 +269,10 @@ function countHarmlessBytes(member: Candidate): number {
 /** The size of the largest new content whose copies fit as shards. */
 export function findMaxBytes(copies: number, members: readonly Candidate[]): number {
   const fits = (bytes: number): boolean =>
-    sum(members, (each) => countUsableBytes(each, Math.floor(bytes))) >= Math.floor(bytes) * copies
+    sumBy(members, (each) => countUsableBytes(each, Math.floor(bytes))) >= Math.floor(bytes) * copies
   return Math.floor(
     findLimit(
-      sum(members, ({ freeBytes }) => freeBytes ?? 0),
+      sumBy(members, ({ freeBytes }) => freeBytes ?? 0),
       fits,
     ),
   )
@@ -282,7 +281,7 @@ export function findMaxBytes(copies: number, members: readonly Candidate[]): num
 /** The size of a shard that suits these machines. */
 export function chooseShardBytes(members: readonly Candidate[]): number {
   const capacities = members.flatMap((each) => (isHealthy(each) ? (each.capacityBytes ?? []) : []))
-  const averageBytes = capacities.length === 0 ? Infinity : sum(capacities, Number) / capacities.length
+  const averageBytes = capacities.length === 0 ? Infinity : sumBy(capacities, Number) / capacities.length
   return Math.floor(Math.max(MIN_SHARD_BYTES, Math.min(MAX_SHARD_BYTES, averageBytes / SHARDS_PER_MEMBER)))
 }
 

@@ -5,7 +5,7 @@
  * content has moved, and a second plan is empty. Reports only limit what a peer can get.
  */
 import type { PeerId, Pin, RebalancePlan } from '@pinset/interface'
-import { allocationsOf, cidKey } from '@pinset/model'
+import { allocationsOf, cidKey, sumBy } from '@pinset/model'
 import { pause } from '@pinset/resources'
 
 import { averageOf, type Candidate, HEADER_SHARE, countsAsHolder } from './allocate.ts'
@@ -217,7 +217,7 @@ export class Rebalancer {
     }
 
     // Moves toward the average come first. Otherwise a disk would give more than its surplus, and be filled again.
-    const total = (key: 'loadBytes' | 'capacityBytes'): number => this.#disks.reduce((sum, disk) => sum + disk[key], 0)
+    const total = (key: 'loadBytes' | 'capacityBytes'): number => sumBy(this.#disks, (disk) => disk[key])
     await improve({ gain: MIN_GAIN, level: total('loadBytes') / total('capacityBytes') })
 
     let hasMoved = true
@@ -312,11 +312,11 @@ export class Rebalancer {
       if (pins === 0) return
 
       this.#moves.set(key, allocations)
-      const copies = allocations.reduce((sum, peerId) => sum + baseline.pins - (baseline.pinsOn.get(peerId) ?? 0), 0)
+      const copies = sumBy(allocations, (peerId) => baseline.pins - (baseline.pinsOn.get(peerId) ?? 0))
       totals.pins += pins
       totals.copies += copies
       if (bytes === undefined) totals.unknownSizes += copies
-      else totals.bytes += Math.round(holders.reduce((sum, disk) => sum + bytes * lackingShare(baseline, disk), 0))
+      else totals.bytes += Math.round(sumBy(holders, (disk) => bytes * lackingShare(baseline, disk)))
 
       for (const peerId of allocations) addTo(changes, peerId, baseline.pins)
       for (const [peerId, count] of baseline.pinsOn) addTo(changes, peerId, -count)

@@ -5,13 +5,12 @@
  */
 import { pinsetPages } from '@pinset/consensus/internal'
 import type { Consensus, PeerId, PinRecord } from '@pinset/interface'
-import { bytesText, rootsOfShard } from '@pinset/model'
+import { bytesText, rootsOfShard, sumBy } from '@pinset/model'
 import { type Clock, delay } from '@pinset/replica/internal'
 
 import { addLoad, type Candidate, roomsText, withoutQueue } from './allocate.ts'
 import { isWorthCutting, planMove, toMovingUnit } from './plan-move.ts'
 import { isHealthy } from './plan.ts'
-import { sum } from './sum.ts'
 import { type GroupSearch, subtractReserved, type VersionGroup } from './version-groups.ts'
 
 /** The trial pauses after this many pins, because it runs on the thread of Raft. */
@@ -65,7 +64,7 @@ export async function findRemovalRefusal(
     else loaded = loaded.map((each) => addPinned(each, reserved.get(each.peerId) ?? 0))
 
     const uncountedBytes = group === undefined ? bytes : (uncounted.get(group) ?? group.bytes)
-    const newBytes = Math.min(uncountedBytes, sum(reserved.values(), Number))
+    const newBytes = Math.min(uncountedBytes, sumBy(reserved.values(), Number))
     leavingBytes += newBytes
     if (group === undefined) continue
 

@@ -1,10 +1,10 @@
 /** Runs on the leader: keeps room for content that has no pin yet. The sender renews it, also at the next leader. */
+import { sumBy } from '@pinset/model'
 import type { Clock } from '@pinset/replica/internal'
 import type { CID } from 'multiformats/cid'
 
 import { addLoad, type Candidate } from './allocate.ts'
 import type { Shares } from './plan.ts'
-import { sum } from './sum.ts'
 
 /** A reservation ends if it is not renewed in this time. */
 export const RESERVATION_MS = 8_000
@@ -58,7 +58,7 @@ export class UploadReservations {
     return members.map((member) =>
       addLoad(
         member,
-        sum(others, (each) => countUnreportedBytes(each, member)),
+        sumBy(others, (each) => countUnreportedBytes(each, member)),
       ),
     )
   }

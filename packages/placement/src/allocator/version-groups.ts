@@ -17,12 +17,10 @@ import {
   type Rpc,
   SHARD_OWNER,
 } from '@pinset/interface'
-import { askOverlap, splitList } from '@pinset/members'
-import { allocationsOf, cidKey, isAllocatedTo, rootsOfShard, shardsOf, take } from '@pinset/model'
+import { askOverlap } from '@pinset/members'
+import { allocationsOf, cidKey, isAllocatedTo, rootsOfShard, shardsOf, splitList, sumBy, take } from '@pinset/model'
 import type { Clock } from '@pinset/replica/internal'
 import type { CID } from 'multiformats/cid'
-
-import { sum } from './sum.ts'
 
 /** Limit the memory. Further pins move alone. */
 const MAX_NAMES = 50_000
@@ -192,7 +190,7 @@ export class VersionGroups {
    */
   async #compare(pins: readonly Pin[], search: Search): Promise<Sharing | undefined> {
     const best: Sharing = new Map()
-    const total = (shared: Map<Pin, number> | undefined): number => sum(shared?.values() ?? [], Number)
+    const total = (shared: Map<Pin, number> | undefined): number => sumBy(shared?.values() ?? [], Number)
 
     // The first pins are in each call, so that they connect the others.
     const older = splitList(pins.slice(MAX_SHARDS), MAX_OVERLAP_ROOTS - MAX_SHARDS)
@@ -221,8 +219,8 @@ export class VersionGroups {
     const first = members.find((peerId) => pins.every((pin) => isAllocatedTo(pin, peerId)))
     if (first !== undefined) {
       await ask(first)
-      const storedBytes = sum(responses.get(first) ?? [], ({ roots, bytes }) => roots.length * bytes)
-      if (storedBytes >= sum(pins, ({ bytes = 0 }) => bytes)) return responses
+      const storedBytes = sumBy(responses.get(first) ?? [], ({ roots, bytes }) => roots.length * bytes)
+      if (storedBytes >= sumBy(pins, ({ bytes = 0 }) => bytes)) return responses
     }
     await Promise.all(members.filter((peerId) => peerId !== first).map(ask))
     return responses
@@ -276,10 +274,10 @@ function* joinPins(pins: readonly Pin[], sharing: Sharing): Generator<readonly [
     const { bytes = 0 } = pin
     const related = Array.from(
       Map.groupBy(sharing.get(pin) ?? [], ([other]) => families.get(other) ?? []),
-      ([family, shared]) => ({ family, sharedBytes: sum(shared, ([, each]) => each) }),
+      ([family, shared]) => ({ family, sharedBytes: sumBy(shared, ([, each]) => each) }),
     )
     const joined = related.filter(({ sharedBytes }) => sharedBytes >= MIN_SHARED_SHARE * bytes)
-    addedBytes.set(pin, Math.max(0, bytes - sum(joined, ({ sharedBytes }) => sharedBytes)))
+    addedBytes.set(pin, Math.max(0, bytes - sumBy(joined, ({ sharedBytes }) => sharedBytes)))
 
     const [family = [], ...others] = joined.map((each) => each.family)
     for (const member of [...others.flat(), pin]) {
@@ -299,7 +297,7 @@ function* joinPins(pins: readonly Pin[], sharing: Sharing): Generator<readonly [
 function* guessGroups(pins: readonly Pin[], newest: Pin | undefined): Generator<readonly [Pin, VersionGroup]> {
   const newestShards = new Set(shardsOf(newest)?.map(cidKey))
   for (const family of Map.groupBy(pins, (pin) => allocationsOf(pin).join()).values()) {
-    const newestBytes = sum(family, ({ cid, bytes = 0 }) => (newestShards.has(cidKey(cid)) ? bytes : 0))
+    const newestBytes = sumBy(family, ({ cid, bytes = 0 }) => (newestShards.has(cidKey(cid)) ? bytes : 0))
     const bytes = family.reduce((most, pin) => Math.max(most, pin.bytes ?? 0), newestBytes)
     const group = { bytes, lacking: new Map(allocationsOf(family[0]).map((peerId) => [peerId, 0])), isUncompared: true }
     for (const pin of family) yield [pin, group]
@@ -308,7 +306,7 @@ function* guessGroups(pins: readonly Pin[], newest: Pin | undefined): Generator<
 
 /** @param addedBytes - what each pin adds to the pins before it. */
 function toGroup(pins: readonly Pin[], addedBytes: ReadonlyMap<Pin, number>): VersionGroup {
-  const bytes = sum(pins, (pin) => addedBytes.get(pin) ?? 0)
+  const bytes = sumBy(pins, (pin) => addedBytes.get(pin) ?? 0)
   const lacking = new Map<PeerId, number>()
   for (const pin of pins) {
     for (const peerId of allocationsOf(pin)) {

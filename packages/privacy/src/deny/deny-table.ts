@@ -21,6 +21,7 @@ import {
   RefusedError,
   type Written,
 } from '@pinset/interface'
+import { sumBy } from '@pinset/model'
 import { createCodec, field, type ValueOf } from '@pinset/protocol'
 import type { Rows, Table } from '@pinset/replica'
 import * as z from 'zod'
@@ -125,7 +126,7 @@ function parseRules(texts: readonly string[]): readonly DenyRule[] {
 
 /** @throws {RefusedError} when the rules would need too much memory or hashing. */
 function checkRoomForRules({ rows }: Denylist, rules: readonly DenyRule[]): void {
-  if ([...rows.values()].reduce((sum, { length }) => sum + length, 0) >= LIMITS.maxCharacters) {
+  if (sumBy(rows.values(), ({ length }) => length) >= LIMITS.maxCharacters) {
     throw new RefusedError(`the deny rules fill ${LIMITS.maxCharacters / 1e6} MB; remove some with \`pinset deny rm\``)
   }
   if (listHashKinds([...rows.keys(), ...rules.map(({ row }) => row)]).length > LIMITS.maxHashKinds) {

@@ -10,8 +10,8 @@ import {
   PROVENANCES,
   type Rpc,
 } from '@pinset/interface'
-import { askStat, type MemberReports, QuickPoll, splitList } from '@pinset/members'
-import { absenceText, bothVersionsOf, visibilityOf } from '@pinset/model'
+import { askStat, type MemberReports, QuickPoll } from '@pinset/members'
+import { absenceText, bothVersionsOf, splitList, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'

@@ -8,7 +8,7 @@ import type { Consensus, PeerId, Rpc } from '@pinset/interface'
 import { MAX_CIDS_PER_REQUEST } from '@pinset/members'
 import { waitBriefly } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
-import { setTimeout as delay } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 import { PUBLIC_PINS } from './calls.ts'
 
@@ -65,7 +65,7 @@ export class MemberSearch {
       // A member that fails could not send the block either.
       const results = await rpc.call(peerId, PUBLIC_PINS, request).catch(() => [])
       for (const [at, { resolve }] of batch.entries()) resolve(results[at] ?? {})
-      await delay(batch.length * PAUSE_MS_PER_CID)
+      await sleep(batch.length * PAUSE_MS_PER_CID)
     }
     this.#queues.delete(peerId)
   }

@@ -19,8 +19,8 @@ import {
   SHARD_OWNER,
   type Startable,
 } from '@pinset/interface'
-import { type IpfsWatch, splitList, WritePace } from '@pinset/members'
-import { cidKey, listPublicRoots, shardsOf } from '@pinset/model'
+import { type IpfsWatch, WritePace } from '@pinset/members'
+import { cidKey, listPublicRoots, shardsOf, splitList } from '@pinset/model'
 import { waitBriefly, Worker } from '@pinset/resources'
 
 import { readDenylist, watchDenylist } from '../deny/deny-table.ts'

@@ -16,6 +16,7 @@ import {
   type Rpc,
   toError,
 } from '@pinset/interface'
+import { backoffMs } from '@pinset/model'
 
 import type { Newcomer } from '../codec/membership-change.ts'
 import { type AdmissionRecord, encodeAdmissionRecord } from '../codec/membership-codec.ts'
@@ -145,11 +146,12 @@ export class Joiner {
     const { clock, random, timing } = this.#runtime
     const { signal } = this.#stopping
     // Peers that start together wait for each other, so long pauses would add up.
-    const maxPauseMs = join.discover === undefined ? MAX_PAUSE_MS : timing.electionTimeoutMs
-    for (let pauseMs = timing.electionTimeoutMs; ; pauseMs = Math.min(2 * pauseMs, maxPauseMs)) {
+    const maxMs = join.discover === undefined ? MAX_PAUSE_MS : timing.electionTimeoutMs
+    for (let retries = 0; ; retries += 1) {
       await this.#askAll(join.discover === undefined ? join.addresses : await join.discover(signal), join)
       if (this.#isBound()) return
 
+      const pauseMs = backoffMs(retries, { firstMs: timing.electionTimeoutMs, maxMs })
       await delay(clock, pauseMs * (0.5 + random()), signal)
       if (this.#isBound()) return
     }

@@ -1,7 +1,7 @@
 /** Nodes in memory. After each step, all of them must run and have the same state; otherwise the step throws. */
 import { messageOf } from '@pinset/interface'
 import { MemoryTransports } from '@pinset/transport/testing'
-import { setTimeout as delay } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 import { entryToRowKey } from '../state/index-entries.ts'
 import { decodeCopy, describeRow, toId } from '../state/tables.ts'
@@ -89,7 +89,7 @@ export class MemoryCluster implements AsyncDisposable {
 
   async #until(isDone: () => boolean): Promise<void> {
     do {
-      await delay(POLL_MS)
+      await sleep(POLL_MS)
       this.#signal.throwIfAborted()
       for (const node of this.#nodes) checkWorking(node)
     } while (!isDone())

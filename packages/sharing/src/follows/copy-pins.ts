@@ -3,7 +3,7 @@ import { type Lease, MAX_CIDS_ASKED, messageOf, type Pin } from '@pinset/interfa
 import { inBatches } from '@pinset/model'
 import { copyContent, type Destination, type Source } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
-import { setTimeout as delay } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 import type { Poll } from './poll.ts'
 
@@ -99,7 +99,7 @@ async function countUnverified({ peer, signal }: Poll, pins: readonly LackingPin
   const endMs = performance.now() + VERIFY_MS
   let cids: readonly CID[] = pins.map(({ cid }) => cid)
   while (cids.length > 0 && performance.now() < endMs) {
-    await delay(VERIFY_PAUSE_MS, undefined, { signal })
+    await sleep(VERIFY_PAUSE_MS, undefined, { signal })
 
     const lacking: CID[] = []
     for await (const batch of inBatches(cids, MAX_CIDS_ASKED)) {

@@ -3,7 +3,7 @@ import { type DagReader, type ResolvedName, type ResolveOptions, SourceError } f
 import { parseContentAddress } from '@pinset/model'
 import { GatewayClient, parseGateway } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
-import { setTimeout as delay } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { raceSignal } from 'race-signal'
 
 import type { PeerParts } from '../feature.ts'
@@ -46,7 +46,7 @@ export async function openBlocks(poll: Poll, root: CID): Promise<DagReader> {
     let failure: unknown
 
     for (const pauseMs of [0, ...RETRY_PAUSES_MS]) {
-      if (pauseMs > 0) await delay(pauseMs, undefined, { signal: AbortSignal.any([signal]) })
+      if (pauseMs > 0) await sleep(pauseMs, undefined, { signal: AbortSignal.any([signal]) })
       for (const gateway of gateways.slice()) {
         const limit = new AbortController()
         using _ = setTimeout(() => limit.abort(new SourceError(`${gateway.url} is too slow`)), BLOCK_MS)

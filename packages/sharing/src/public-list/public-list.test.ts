@@ -1,4 +1,5 @@
 import { type GetBlock, multihashKey, storedLinks } from '@pinset/dag'
+import { sumBy } from '@pinset/model'
 import { createBuilder, type DirectoryNode, type PutBlock, readNode } from '@pinset/unixfs'
 import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
@@ -108,7 +109,7 @@ describe('Share', () => {
         const changes = await share.update(range(...step))
         ;[share, kept] = changes === undefined ? [fresh, expected] : [share, apply(kept, changes)]
         expect([...kept.keys()].sort()).toEqual([...expected.keys()].sort())
-        expect([...kept.keys()].reduce((sum, cid) => sum + (list.get(cid) ?? Infinity), 0)).toBeLessThanOrEqual(300)
+        expect(sumBy(kept.keys(), (cid) => list.get(cid) ?? Infinity)).toBeLessThanOrEqual(300)
       }
     })
     await fc.assert(property, { numRuns: 50 })

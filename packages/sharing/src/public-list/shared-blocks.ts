@@ -1,4 +1,5 @@
 /** Sums the sizes of pins, and counts the blocks that they share only once. */
+import { sumBy } from '@pinset/model'
 
 /** Blocks that the same pins contain. */
 export interface SharedGroup {
@@ -9,7 +10,7 @@ export interface SharedGroup {
 
 /** What the sum of all sizes counts too much. */
 export function sumRepeatedBytes(groups: readonly SharedGroup[]): number {
-  return groups.reduce((sum, { pins, bytes }) => sum + (pins.length - 1) * bytes, 0)
+  return sumBy(groups, ({ pins, bytes }) => (pins.length - 1) * bytes)
 }
 
 export class BlockCounter {

@@ -3,11 +3,12 @@
  * which Kubo reports errors.
  */
 import { messageOf, SourceError } from '@pinset/interface'
+import { backoffMs } from '@pinset/model'
 import { lookup } from 'node:dns'
 import { addAbortListener } from 'node:events'
 import type { IncomingHttpHeaders } from 'node:http'
 import { isIPv6, type LookupFunction } from 'node:net'
-import { setImmediate as nextTurn, setTimeout as delay } from 'node:timers/promises'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { urlToHttpOptions } from 'node:url'
 import type { Dispatcher } from 'undici'
 
@@ -18,7 +19,7 @@ import { isPrivateHost, isPublicIp } from './private-hosts.ts'
 export const SOURCE_READER = 'pinset'
 
 const IDLE_MS = 60_000
-const MAX_PAUSE_MS = 300_000
+const BACKOFF = { firstMs: 1000, maxMs: 300_000 }
 const KEEP_ALIVE_MS = 5_000
 /** A short rest of a response is read, so that its connection can be used again. */
 const DRAIN_MS = 100
@@ -91,9 +92,9 @@ export async function request(url: URL, options: RequestOptions): Promise<Source
     if (!isBusy || attempt === retries) return response
 
     response[Symbol.dispose]()
-    const pauseMs = Math.min(retryAfterMs(response, 1000 * 2 ** attempt), MAX_PAUSE_MS)
+    const pauseMs = Math.min(retryAfterMs(response, backoffMs(attempt, BACKOFF)), BACKOFF.maxMs)
     options.onPause?.(pauseMs)
-    await delay(pauseMs, undefined, { signal })
+    await sleep(pauseMs, undefined, { signal })
   }
 }
 

@@ -7,7 +7,7 @@
 import { type AbortOptions, CorruptError, isErrno, messageOf } from '@pinset/interface'
 import { type FileHandle, open } from 'node:fs/promises'
 import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 import { Cursor, MalformedError, storedChecksumOf } from './encoding.ts'
 import { type LiveTable, readManifest } from './manifest.ts'
@@ -179,7 +179,7 @@ class BlockReader {
   async #rest(): Promise<void> {
     const { signal, isInBackground = false } = this.#options
     signal?.throwIfAborted()
-    if (isInBackground) await delay((performance.now() - this.#windowReadMs) * PAUSE, undefined, { signal, ref: false })
+    if (isInBackground) await sleep((performance.now() - this.#windowReadMs) * PAUSE, undefined, { signal, ref: false })
     this.#windowReadMs = performance.now()
   }
 

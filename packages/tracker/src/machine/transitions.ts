@@ -1,5 +1,6 @@
 /** All changes of a row. Like `raft`, this has no I/O, clock or randomness. */
 import type { PinMode, PinnedCopy } from '@pinset/interface'
+import { backoffMs } from '@pinset/model'
 
 import {
   type Desired,
@@ -274,11 +275,12 @@ function endAttempt(row: Row, hadData: boolean, timing: Timing): Row {
 /** The pauses grow, and those of a dormant pin may grow to hours. */
 function backOff(row: Row, failure: Failure | undefined, { nowMs, unixMs, jitter, pauses }: Timing): Row {
   const isDormant = row.stage.state === 'searching' && row.askMs === NO_TIMER_MS && row.damage === 'none'
-  const maxDelayMs = pauses.maxRetryDelayMs * (isDormant ? pauses.maxBackoffFactor : 1)
+  const maxMs = pauses.maxRetryDelayMs * (isDormant ? pauses.maxBackoffFactor : 1)
 
   // The removal of a peer waits for its hand-overs, so their pauses stay a small part of the time so far.
-  const growth = row.stage.state === 'handing-over' ? 1.2 : 2
-  const delayMs = Math.min(pauses.retryDelayMs * growth ** Math.min(row.attempts, 30), maxDelayMs) * (0.5 + jitter / 2)
+  const factor = row.stage.state === 'handing-over' ? 1.2 : 2
+  const policy = { firstMs: pauses.retryDelayMs, maxMs, factor }
+  const delayMs = backoffMs(Math.min(row.attempts, 30), policy) * (0.5 + jitter / 2)
 
   const sinceMs = failure === undefined ? row.sinceMs : unixMs
   return { ...row, attempts: row.attempts + 1, dueMs: nowMs + Math.ceil(delayMs), failure, sinceMs }

@@ -4,8 +4,7 @@
  * The table is a cache. If it is lost, the tracker compares the whole pinset with the IPFS node again.
  */
 import { CorruptError, type PinStatus } from '@pinset/interface'
-import { splitList } from '@pinset/members'
-import { cidFromBytes } from '@pinset/model'
+import { cidFromBytes, splitList } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'

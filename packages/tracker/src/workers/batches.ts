@@ -5,7 +5,7 @@
  * and at most nine checks of its progress. Only a batch below the lowest limit goes on while anything arrives.
  */
 import type { AppliedBatch, ApplyOptions, CompleteCopy, PinToMake } from '@pinset/interface'
-import { pinStored } from '@pinset/model'
+import { pinStored, sumBy } from '@pinset/model'
 import { setImmediate } from 'node:timers/promises'
 
 import { type BatchSource, desiredOf, type Row, sourceOf } from '../machine/copy-row.ts'
@@ -237,5 +237,5 @@ function giveUp(job: Job): CopyEvent {
 }
 
 function sumBytes(batch: readonly Job[]): number {
-  return batch.reduce((sum, job) => sum + sourceOfJob(job).bytes, 0)
+  return sumBy(batch, (job) => sourceOfJob(job).bytes)
 }

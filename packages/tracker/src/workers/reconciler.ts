@@ -10,8 +10,8 @@
  */
 import { pinsetPages } from '@pinset/consensus/internal'
 import { IpfsError, type IpfsStoreHealth, MAX_DAMAGED_LISTED, type PinRecord } from '@pinset/interface'
-import { splitList } from '@pinset/members'
-import { countText, pinStored } from '@pinset/model'
+import { MAX_CIDS_PER_REQUEST } from '@pinset/members'
+import { countText, pinStored, splitList } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import { once } from 'node:events'
@@ -252,7 +252,11 @@ export class Reconciler {
     }
     if (!hasCaughtUp || !this.isReconciled) return
 
-    yield* this.#findSurplus(node, readsOwnPins ? ipfs.ownPins({ signal }) : splitList(this.#unapplied), signal)
+    yield* this.#findSurplus(
+      node,
+      readsOwnPins ? ipfs.ownPins({ signal }) : splitList(this.#unapplied, MAX_CIDS_PER_REQUEST),
+      signal,
+    )
     if (node !== this.#node) return
     this.#unapplied = []
     // The next comparison may be due because of a loss that this one has not seen.

@@ -2,7 +2,7 @@
  * The step `report`. The holders of a pin wait for different times, and a report in the log ends all their rows. So
  * usually one peer writes, and any other can take its place.
  */
-import { splitList } from '@pinset/members'
+import { splitList } from '@pinset/model'
 import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
 

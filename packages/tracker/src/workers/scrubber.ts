@@ -6,7 +6,7 @@
 import { pinsetPages } from '@pinset/consensus/internal'
 import type { Pin, PinRecord, VerifyOptions } from '@pinset/interface'
 import { parseCid } from '@pinset/model'
-import { setTimeout as delay } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 import type { ScrubSettings } from '../context.ts'
 import type { RowContext } from './cursor.ts'
@@ -75,7 +75,7 @@ async function runPass(context: ScrubContext, settings: ScrubSettings, signal: A
 
     const pass = { after: String(records.at(-1)?.pin.cid), oldestMs }
     await store.note({ scrub: { ...notes, beganMs, pass } })
-    await delay(PAGE_PAUSE_MS, undefined, { signal, ref: false })
+    await sleep(PAGE_PAUSE_MS, undefined, { signal, ref: false })
   }
 
   await store.note({ scrub: { beganMs, oldestMs } })
@@ -83,7 +83,7 @@ async function runPass(context: ScrubContext, settings: ScrubSettings, signal: A
 
   // The first start has compared everything.
   if (notes === undefined) return
-  for await (const _ of reconciler.removeSurplus(signal)) await delay(PAGE_PAUSE_MS, undefined, { signal, ref: false })
+  for await (const _ of reconciler.removeSurplus(signal)) await sleep(PAGE_PAUSE_MS, undefined, { signal, ref: false })
 }
 
 /** @throws when the IPFS node or the table does not work. The pass continues later. */
@@ -173,7 +173,7 @@ async function prepareCheck(
   { intervalMs, bytesPerSecond }: ScrubSettings,
   signal: AbortSignal,
 ): Promise<Omit<VerifyOptions, 'repairTimeoutMs'>> {
-  await delay(((pins * PIN_BYTES) / bytesPerSecond) * 1000, undefined, { signal, ref: false })
+  await sleep(((pins * PIN_BYTES) / bytesPerSecond) * 1000, undefined, { signal, ref: false })
   // Skip the blocks that were read for another version, or before an interruption.
   return { sinceMs: Date.now() - intervalMs / 2, maxBytesPerSecond: bytesPerSecond, signal }
 }

@@ -19,10 +19,10 @@ import {
   type WantedPin,
   type WantedRoots,
 } from '@pinset/interface'
-import { askStatus, splitList } from '@pinset/members'
-import { bothVersionsOf, cidKey, pinStored } from '@pinset/model'
+import { askStatus } from '@pinset/members'
+import { bothVersionsOf, cidKey, pinStored, splitList } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
-import { setTimeout } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 import { desiredOf } from '../machine/copy-row.ts'
 import type { RowContext } from './cursor.ts'
@@ -192,7 +192,7 @@ export async function waitForUnpins({ jobs, store, watch }: JobContext, signal: 
   const canUnpin = (): boolean => jobs.hasCaughtUp && watch.error === null && store.failure === null
 
   while (!timeout.aborted && canUnpin() && (await store.hasUnpins())) {
-    await setTimeout(UNPINS_LOOK_MS, undefined, { signal })
+    await sleep(UNPINS_LOOK_MS, undefined, { signal })
   }
 }
 

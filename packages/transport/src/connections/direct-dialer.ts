@@ -8,6 +8,7 @@ import {
   type PeerId,
   PeerUnreachableError,
 } from '@pinset/interface'
+import { backoffMs } from '@pinset/model'
 
 import type { TransportLimits } from '../limits.ts'
 import { withoutPeerId } from '../multiaddrs.ts'
@@ -337,7 +338,7 @@ export class DirectDialer {
   #backOff(target: Target): void {
     const { dialBackoffMinMs, dialBackoffMaxMs, relayedBackoffMaxMs } = this.#context.limits
     const maxMs = this.#connection(target.peer) === null ? dialBackoffMaxMs : relayedBackoffMaxMs
-    const delayMs = Math.min(maxMs, dialBackoffMinMs * 2 ** Math.min(target.failures, 16))
+    const delayMs = backoffMs(target.failures, { firstMs: dialBackoffMinMs, maxMs })
 
     // The random part keeps the members from dialling a restarted peer all at once.
     target.failures++

@@ -8,6 +8,7 @@
  * A circuit has one relay. Two members without a common neighbour stay disconnected.
  */
 import type { ConnectionReport, PeerId } from '@pinset/interface'
+import { backoffMs } from '@pinset/model'
 
 import { encodeConnectionReport } from '../codec/raft-codec.ts'
 import type { ConnectionManager } from './connection-manager.ts'
@@ -149,8 +150,9 @@ export class Mesh {
       .finally(() => {
         this.#dials--
         outage.isDialling = false
-        const delayMs = limits.dialBackoffMinMs * 2 ** Math.min(outage.failures++, 16)
-        outage.notBeforeMs = performance.now() + Math.min(limits.dialBackoffMaxMs, delayMs)
+        const policy = { firstMs: limits.dialBackoffMinMs, maxMs: limits.dialBackoffMaxMs }
+        outage.notBeforeMs = performance.now() + backoffMs(outage.failures, policy)
+        outage.failures++
       })
   }
 

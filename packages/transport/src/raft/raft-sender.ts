@@ -8,6 +8,7 @@
  * `ending` first. Otherwise messages on the new stream could overtake those on the old stream.
  */
 import { NotAdmittedError, type PeerId } from '@pinset/interface'
+import { backoffMs } from '@pinset/model'
 
 import { KEEP_ALIVE_FRAME } from '../codec/raft-codec.ts'
 import { greet } from '../handshake.ts'
@@ -16,8 +17,7 @@ import type { FrameStream } from '../network/frame-stream.ts'
 import type { Connection } from '../network/network.ts'
 import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
 
-const RETRY_MIN_MS = 50
-const RETRY_MAX_MS = 1_000
+const BACKOFF = { firstMs: 50, maxMs: 1_000 }
 const FAILURES_WORTH_A_WARNING = 4
 /** The first keep-alive follows a message after this part of an election timeout. Heartbeats come more often. */
 const FIRST_KEEP_ALIVE = 0.4
@@ -270,7 +270,7 @@ export class RaftSender {
     if (!this.#isCurrent(attempt)) return
 
     this.#state = { kind: 'idle' }
-    this.#notBeforeMs = performance.now() + Math.min(RETRY_MAX_MS, RETRY_MIN_MS * 2 ** Math.min(this.#failures, 10))
+    this.#notBeforeMs = performance.now() + backoffMs(this.#failures, BACKOFF)
     this.#failures++
 
     // Without a stream, nothing else would notice that the connection is dead.
@@ -302,7 +302,7 @@ export class RaftSender {
 
     // Only a planned end without an error shows that the other side has read everything.
     if (state.kind === 'open' || reason !== null) {
-      this.#notBeforeMs = performance.now() + RETRY_MIN_MS
+      this.#notBeforeMs = performance.now() + BACKOFF.firstMs
       this.#onUnreachable()
     }
 

@@ -1,6 +1,6 @@
 /** Transports within one process, for tests. Only the network is simulated. It has no secrets and no relays. */
 import { InvalidRequestError, type Logger, type PeerId, silentLogger } from '@pinset/interface'
-import { setImmediate as nextTurn, setTimeout as wait } from 'node:timers/promises'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 
 import { DEFAULT_LIMITS } from '../limits.ts'
 import type { Connection, Network, NetworkHandler, PeerAddress } from '../network/network.ts'
@@ -113,7 +113,7 @@ export class MemoryTransports {
   async #dial(from: PeerId, to: PeerId, signal: AbortSignal): Promise<Connection> {
     await nextTurn()
     signal.throwIfAborted()
-    while (this.#stalls.has(pairKey(from, to))) await wait(STALL_POLL_MS, undefined, { signal })
+    while (this.#stalls.has(pairKey(from, to))) await sleep(STALL_POLL_MS, undefined, { signal })
 
     const [dialer, listener] = [this.#online.get(from), this.#online.get(to)]
     if (!dialer || !listener || this.#cuts.has(pairKey(from, to))) throw new Error(`nobody listens at /memory/${to}`)

@@ -1,5 +1,6 @@
 /** Compares two files or directories. Equal CIDs mean equal content, so only the blocks that differ are read. */
 import type { GetBlock } from '@pinset/dag'
+import { splitList } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { type DirectoryNode, type FileNode, type Link, UnixfsError, type UnixfsNode } from './decode-node.ts'
@@ -56,8 +57,7 @@ async function* diffEntries(path: string, [a, b]: Pair<Entry>, limit: ExpansionL
   if (type !== 'directory') return
 
   const children = await differingChildren([a, b] as Pair<Entry<DirectoryNode>>, limit)
-  for (let at = 0; at < children.length; at += READ_AHEAD) {
-    const group = children.slice(at, at + READ_AHEAD)
+  for (const group of splitList(children, READ_AHEAD)) {
     const read = await Promise.all(group.map(async ({ name, pair }) => ({ name, pair: await readPair(pair) })))
     for (const { name, pair } of read) yield* diffEntries(path === '' ? name : `${path}/${name}`, pair, limit)
   }
@@ -127,8 +127,8 @@ async function readShards(
   })
 
   const found: Entry<DirectoryNode>[] = []
-  for (let at = 0; at < wanted.length; at += READ_AHEAD) {
-    found.push(...(await Promise.all(wanted.slice(at, at + READ_AHEAD).map(read))))
+  for (const group of splitList(wanted, READ_AHEAD)) {
+    found.push(...(await Promise.all(group.map(read))))
   }
   return found
 }

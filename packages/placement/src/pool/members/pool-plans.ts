@@ -10,13 +10,13 @@ import {
   type Rpc,
   type Startable,
 } from '@pinset/interface'
+import { sumBy } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
-import { setTimeout as delay } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 import type { Candidate } from '../../allocator/allocate.ts'
 import type { Allocator } from '../../allocator/allocator.ts'
 import { chooseShardBytes, type Demand, findMaxBytes, isHealthy, listRuns } from '../../allocator/plan.ts'
-import { sum } from '../../allocator/sum.ts'
 import { RESERVATION_MS } from '../../allocator/upload-reservations.ts'
 import { PLAN, type Plan, type PlanRequest, RENEW } from '../calls.ts'
 
@@ -158,7 +158,7 @@ export class PoolPlans implements Startable {
         if (attempt === PLAN_ATTEMPTS) {
           throw new NoLeaderError('no leader says which peers have room; see `pinset cluster status`', { cause })
         }
-        await delay(PLAN_PAUSE_MS, undefined, { signal })
+        await sleep(PLAN_PAUSE_MS, undefined, { signal })
       }
     }
   }
@@ -209,7 +209,7 @@ function toDemand({
 }: PlanRequest): Demand {
   const rules = { min: copies, max: maxCopies, userAllocations, needsRoom, needsNamedPeers: true }
   if (kind === 'shards') {
-    const root = cid && { cid, bytes: sum(units, ({ bytes }) => bytes) }
+    const root = cid && { cid, bytes: sumBy(units, ({ bytes }) => bytes) }
     return { kind, topBytes, units: units.map((unit) => ({ ...unit, ...rules, root })) }
   }
 

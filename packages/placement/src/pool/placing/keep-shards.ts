@@ -8,11 +8,10 @@ import {
   type Shard,
   type StoredContent,
 } from '@pinset/interface'
-import { splitList } from '@pinset/members'
-import { allocationsOf, shardsOf } from '@pinset/model'
+import { MAX_CIDS_PER_REQUEST } from '@pinset/members'
+import { allocationsOf, shardsOf, splitList, sumBy } from '@pinset/model'
 
 import { MAX_REPEATED_SHARE } from '../../allocator/plan.ts'
-import { sum } from '../../allocator/sum.ts'
 import type { Plan, PlannedUnit } from '../calls.ts'
 import type { PoolContext } from '../context.ts'
 import type { PoolMembers, UploadOptions } from '../members/pool-members.ts'
@@ -100,7 +99,7 @@ export async function readEarlierShards(pin: Pin | undefined, getBlock: GetBlock
 
 /** A block counts once for each piece that has it. */
 export function sizeOf({ pieces, top }: Cut): number {
-  return sumBytes(pieces) + sum(top, ({ bytes }) => bytes.length)
+  return sumBytes(pieces) + sumBy(top, ({ bytes }) => bytes.length)
 }
 
 /**
@@ -111,11 +110,11 @@ function needsSmallerShards({ content, members }: PoolContext, { cut, plan, unit
   if (isRefused(plan)) return plan.kind === 'lacks-room'
 
   const usable = [members.self, ...content.listReachable()].filter((peerId) => plan.writers.includes(peerId))
-  const repeatedBytes = sum(units.entries(), ([at, { parts }]) => {
+  const repeatedBytes = sumBy(units.entries(), ([at, { parts }]) => {
     const chosen = plan.peers[at] ?? []
     const pinnedOn = (peerId: PeerId): number => parts.find((each) => each.peerId === peerId)?.pinnedBytes ?? 0
     const best = usable.toSorted((a, b) => pinnedOn(b) - pinnedOn(a)).slice(0, chosen.length)
-    return sum(best, pinnedOn) - sum(chosen, pinnedOn)
+    return sumBy(best, pinnedOn) - sumBy(chosen, pinnedOn)
   })
   return repeatedBytes > MAX_REPEATED_SHARE * sizeOf(cut)
 }
@@ -220,7 +219,11 @@ async function leasePieces(
   options: UploadOptions,
 ): Promise<void> {
   const stored = shards.flatMap(({ pieces }) => pieces).filter(({ holders }) => holders.includes(peerId))
-  for (const roots of splitList(stored.map(({ cid }) => cid))) await members.protect(peerId, roots, [], options)
+  for (const roots of splitList(
+    stored.map(({ cid }) => cid),
+    MAX_CIDS_PER_REQUEST,
+  ))
+    await members.protect(peerId, roots, [], options)
 }
 
 /**

@@ -25,7 +25,7 @@ import { decodeNode } from '@pinset/unixfs'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
-import { setTimeout as delay } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 import type { Plan } from '../calls.ts'
 import type { PoolContext } from '../context.ts'
@@ -120,7 +120,7 @@ export class OversizedPins implements Startable {
     const mayShareParts = pin.bytes !== undefined && versions.length > 0
     if (plan.kind !== 'cut' && grownBytes > plan.maxBytes && !mayShareParts) return
 
-    await delay(Math.max(0, allocationsOf(pin).indexOf(members.self)) * TURN_MS, undefined, { signal })
+    await sleep(Math.max(0, allocationsOf(pin).indexOf(members.self)) * TURN_MS, undefined, { signal })
     const [current] = (await consensus.find([cid], { signal })).records
     if (current === undefined || !canBeSharded(current.pin)) return
 

@@ -15,12 +15,11 @@ import {
   type StoredContent,
 } from '@pinset/interface'
 import { catchUp, SMALL_PIN_BYTES } from '@pinset/members'
-import { isReservedOwner, nameOf } from '@pinset/model'
+import { isReservedOwner, nameOf, sumBy } from '@pinset/model'
 import type { PinPlacer, PlacedWrite, PlaceOptions } from '@pinset/privacy'
 import { randomUUID } from 'node:crypto'
 
 import { MIN_SHARD_BYTES } from '../../allocator/plan.ts'
-import { sum } from '../../allocator/sum.ts'
 import { findVersions, type PoolContext } from '../context.ts'
 import { mayBeSpread, type Presence } from '../members/survey.ts'
 import { MAX_COMPARED_VERSIONS } from '../shards/shared-bytes.ts'
@@ -103,10 +102,10 @@ export class StoredPins implements PinPlacer {
     if (atRisk.length === 0) return
 
     const cids = lacking.map(([{ cid }]) => cid)
-    const knownBytes = sum(await findRemovedSizes(consensus, cids, { signal }), (bytes) => bytes ?? 0)
+    const knownBytes = sumBy(await findRemovedSizes(consensus, cids, { signal }), (bytes) => bytes ?? 0)
     // The later lines of a user may bring back all removed content. A feature has to go on with its other pins.
     const isUserList = isList === true && lacking.some(([{ owner }]) => !isReservedOwner(owner))
-    const listBytes = isUserList ? sum(atRisk, ({ removedBytes }) => removedBytes) : 0
+    const listBytes = isUserList ? sumBy(atRisk, ({ removedBytes }) => removedBytes) : 0
     if (atRisk.every(({ unusedBytes }) => Math.max(knownBytes, listBytes) <= unusedBytes)) return
 
     const reason = `a peer that does not respond may have this removed content, and new copies could delete other removed content; start ${silent.map(nameOf).join(' and ')}, or remove a lost peer with \`pinset peers rm\`, and try again`

@@ -22,15 +22,8 @@ import {
   type ResolveOptions,
   type Rpc,
 } from '@pinset/interface'
-import {
-  askStat,
-  hasContent,
-  type IpfsWatch,
-  MAX_CIDS_PER_REQUEST,
-  type MemberReports,
-  splitList,
-} from '@pinset/members'
-import { attempt, bothVersionsOf, isAllocatedTo, isShard, parseCid, visibilityOf } from '@pinset/model'
+import { askStat, hasContent, type IpfsWatch, MAX_CIDS_PER_REQUEST, type MemberReports } from '@pinset/members'
+import { attempt, bothVersionsOf, isAllocatedTo, isShard, parseCid, splitList, visibilityOf } from '@pinset/model'
 import { waitBriefly } from '@pinset/resources'
 import { publicOrigins } from '@pinset/sources'
 import { resolvePath } from '@pinset/unixfs'
@@ -254,7 +247,7 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
     }
 
     const check = peer === undefined ? { ...CHECK_BLOCKS, timeoutMs: UPLOAD_WAIT_MS } : CHECK_BLOCKS
-    for (const page of splitList(cids)) {
+    for (const page of splitList(cids, MAX_CIDS_PER_REQUEST)) {
       const request = { cids: page, checkedWithinMs: Math.max(0, checkedWithinMs), pin }
       const areSound = await rpc.call(peerId, check, request, { signal })
       yield page.filter((_, at) => areSound[at])

@@ -10,8 +10,7 @@ import {
   storedLinks,
 } from '@pinset/dag'
 import { MAX_CIDS_ASKED, type PeerId, type Pin, RefusedError } from '@pinset/interface'
-import { splitList } from '@pinset/members'
-import { bytesText } from '@pinset/model'
+import { bytesText, splitList } from '@pinset/model'
 import { pause } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 

@@ -6,11 +6,9 @@
  */
 import { type Block, cidOf, dagCbor, dagKey, type GetBlock, IDENTITY, RAW } from '@pinset/dag'
 import { MAX_SHARDS, type Pin, type Shard } from '@pinset/interface'
-import { splitList } from '@pinset/members'
-import { cidKey } from '@pinset/model'
+import { cidKey, splitList, sumBy } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 
-import { sum } from '../../allocator/sum.ts'
 import type { Cut, EarlierCut, Piece } from './cut-dag.ts'
 
 /** The first block of a list has the CID of its shard. */
@@ -105,7 +103,7 @@ export async function readShardList(cid: CID, getBlock: GetBlock): Promise<Shard
 }
 
 export function sumBytes(items: readonly { readonly bytes: number }[]): number {
-  return sum(items, ({ bytes }) => bytes)
+  return sumBy(items, ({ bytes }) => bytes)
 }
 
 /** A shard with any other piece could publish a file that the new version has left out. */
@@ -134,7 +132,7 @@ function fillShards(pieces: readonly Piece[], maxBytes: number, keyOf: (piece: P
 
 function toShard(blocks: readonly Block[], pieces: readonly Piece[]): PackedShard {
   const holders = pieces[0]?.holders.filter((peerId) => pieces.every((each) => each.holders.includes(peerId))) ?? []
-  const bytes = sumBytes(pieces) + sum(blocks, (block) => block.bytes.length)
+  const bytes = sumBytes(pieces) + sumBy(blocks, (block) => block.bytes.length)
   return { cid: (blocks[0] as Block).cid, bytes, holders, blocks, pieces }
 }
 

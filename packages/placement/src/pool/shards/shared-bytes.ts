@@ -9,8 +9,8 @@ import {
   type Pin,
   type Rpc,
 } from '@pinset/interface'
-import { askOverlap, splitList } from '@pinset/members'
-import { cidKey, isAllocatedTo, shardsOf } from '@pinset/model'
+import { askOverlap } from '@pinset/members'
+import { cidKey, isAllocatedTo, shardsOf, splitList } from '@pinset/model'
 
 import type { Part } from '../../allocator/allocate.ts'
 import type { Piece } from './cut-dag.ts'

@@ -18,13 +18,12 @@ import {
   RefusedError,
 } from '@pinset/interface'
 import { askStat, canKeepCopies, SMALL_PIN_BYTES } from '@pinset/members'
-import { bytesText, cidKey, nameOf } from '@pinset/model'
+import { bytesText, cidKey, nameOf, sumBy } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 
 import { SMALL_VERSION_BYTES } from '../../allocator/allocate.ts'
 import type { Run } from '../../allocator/plan.ts'
-import { sum } from '../../allocator/sum.ts'
 import type { Plan } from '../calls.ts'
 import { type PoolContext, wantsShards, type PlacementPolicy } from '../context.ts'
 import { isMemberFailure, type PoolMembers, type UploadOptions } from '../members/pool-members.ts'
@@ -208,7 +207,7 @@ export class PooledUpload implements UploadRoute {
     this.isSpread = true
     this.#hasSkipped = true
     stream.total.blocks += blocks.length
-    stream.total.blockBytes += sum(blocks, ({ bytes }) => bytes.length)
+    stream.total.blockBytes += sumBy(blocks, ({ bytes }) => bytes.length)
 
     // An admitted upload does not need `skippedBytes`.
     if (stream.size.mayReclaim) return
@@ -334,7 +333,7 @@ export class PooledUpload implements UploadRoute {
     const exactBytes = await reader.measure(MEASURED_BYTES)
     // An estimate leaves out the size of the previous version.
     const { expectedBytes = -Infinity } = this.#options
-    const earlierBytes = sum(this.#context.members.plans.sentBytes.get(this.#uploadId)?.values() ?? [], Number)
+    const earlierBytes = sumBy(this.#context.members.plans.sentBytes.get(this.#uploadId)?.values() ?? [], Number)
     const bytes =
       exactBytes === undefined
         ? expectedBytes + (policy.previous?.bytes ?? 0)

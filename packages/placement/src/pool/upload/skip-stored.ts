@@ -4,9 +4,9 @@
  */
 import { type Block, carHeader, carSection, isBlockOf, readCar } from '@pinset/dag'
 import { MAX_CIDS_ASKED } from '@pinset/interface'
+import { sumBy } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { sum } from '../../allocator/sum.ts'
 import { SectionReader } from './section-reader.ts'
 
 export interface SkipOptions {
@@ -59,7 +59,7 @@ async function selectSkipped(
 }
 
 function countBytes(blocks: readonly Block[]): number {
-  return sum(blocks, ({ bytes }) => bytes.length)
+  return sumBy(blocks, ({ bytes }) => bytes.length)
 }
 
 async function* readBatches(sections: AsyncIterable<Uint8Array>): AsyncGenerator<readonly Block[]> {

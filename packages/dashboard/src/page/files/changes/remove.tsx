@@ -1,6 +1,6 @@
 /** Removes names, but only the versions that the person has seen. */
 import { NotFoundError } from '@pinset/interface'
-import { countText } from '@pinset/model'
+import { countText, sumBy } from '@pinset/model'
 import type { JSX } from 'preact'
 
 import { client, removals } from '../../app.ts'
@@ -10,7 +10,7 @@ import { type ChangeProps, DomainWarning, readVersions, type Target, TargetList,
 
 export function Remove({ targets, onSuccess }: ChangeProps): JSX.Element {
   const subject = subjectOf(targets)
-  const count = targets.reduce((sum, { versions }) => sum + versions, 0)
+  const count = sumBy(targets, ({ versions }) => versions)
   const action = `Remove ${countText(count, 'version')}`
   const success = `${subject} ${targets.length === 1 ? 'was' : 'were'} removed`
   const run: Action = (_, task) => runBatch({ items: targets, steps: [remove], success, onSuccess }, task)
