@@ -1,3 +1,4 @@
+import { changesToEvents } from '@pinset/consensus/internal'
 import {
   type ClusterEvent,
   type ClusterStatus,
@@ -110,7 +111,7 @@ describe('EventFeed: changes of the pinset', () => {
 
   it('reports the same changes later, although it keeps them packed while nobody reads', async () => {
     const applied: ClusterEvent[] = []
-    const end = consensus.events.on('pin:apply', ({ changes }) => applied.push(...changes))
+    const end = consensus.events.on('record:apply', ({ changes }) => applied.push(...changesToEvents(changes)))
     const options: Partial<Pin>[] = [
       { name: 'a name' },
       { placement: { kind: 'peers', peers: [alice.peerId] }, bytes: 7, timestampMs: 2_000 },

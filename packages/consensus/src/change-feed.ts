@@ -6,25 +6,27 @@
  *
  * Invariant: a page never overwrites a newer change of the same CID.
  */
-import type { Consensus, ConsensusEvents, PinChange, PinsetPosition } from '@pinset/interface'
+import type { Consensus, PinChange, PinsetPosition } from '@pinset/interface'
 import { cidKey } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { pinsetPages } from './pinset-pages.ts'
 
-export type FeedItem =
+/** The listeners run on Raft's thread, so they must be quick. */
+export interface FeedListeners {
   /**
    * `changes` is empty if only the position has moved. Only `live` changes have a `before`. While the feed is behind,
    * the consumer may not have seen that record.
    */
-  | { readonly kind: 'changes'; readonly source: 'live' | 'log' | 'pinset'; readonly changes: readonly PinChange[] }
+  onChanges(changes: readonly PinChange[], source: 'live' | 'log' | 'pinset'): void
   /**
    * Any pin may have been removed. All pins that exist will follow. `isReplaced`: even a pin with an old revision may
    * be new, as after a snapshot or a rollback.
    */
-  | { readonly kind: 'reset'; readonly isReplaced: boolean }
+  onReset(reset: { readonly isReplaced: boolean }): void
+}
 
-export type FeedSource = Pick<Consensus, 'changedPins' | 'events' | 'find' | 'position' | 'state'>
+export type FeedSource = Pick<Consensus, 'changedPins' | 'find' | 'followChanges' | 'position' | 'state'>
 
 /** Where the next missed changes are. */
 type Gap =
@@ -39,54 +41,28 @@ interface Page {
 
 const PAGE_PINS = 2048
 
-/**
- * The feed for a consumer that stores no position, such as a cache. The listeners run on Raft's thread, so they must be
- * quick.
- *
- * @param listeners.onChanges - gets at least one change. A change without `before` is a new pin.
- * @param listeners.onReset - any pin may have changed, as after a snapshot or a rollback.
- * @returns a function that ends the subscription.
- */
-export function followChanges(
-  { events }: Pick<Consensus, 'events'>,
-  listeners: { onChanges(changes: readonly PinChange[]): void; onReset(): void },
-): () => void {
-  const endChanges = events.on('record:apply', ({ changes }) => {
-    if (changes.length > 0) listeners.onChanges(changes)
-  })
-  const endResets = events.on('snapshot:install', () => listeners.onReset())
-
-  return () => {
-    endChanges()
-    endResets()
-  }
-}
-
 /** A cursor in the changes of the pinset. Each consumer that stores a position has one. */
 export class ChangeFeed {
   readonly #consensus: FeedSource
-  readonly #deliver: (item: FeedItem) => void
-  readonly #unsubscribe: (() => void)[] = []
+  readonly #listeners: FeedListeners
+  #unsubscribe: (() => void) | undefined
   #head: PinsetPosition | undefined
   #gap: Gap | undefined
   /** The newest records of the CIDs that have changed while a page is read, by key. */
   #overtaken: Map<string, PinChange> | undefined
 
-  /** @param deliver - runs on Raft's thread for each batch of entries, so it must be quick. */
-  constructor(consensus: FeedSource, deliver: (item: FeedItem) => void) {
+  constructor(consensus: FeedSource, listeners: FeedListeners) {
     this.#consensus = consensus
-    this.#deliver = deliver
+    this.#listeners = listeners
   }
 
   /** Follows the changes after this position, or the whole pinset. Call it again after dropping changes. */
   seek(after: PinsetPosition | undefined): void {
-    const { events } = this.#consensus
-    if (this.#unsubscribe.length === 0) {
-      this.#unsubscribe.push(
-        events.on('record:apply', (event) => this.#receive(event)),
-        events.on('snapshot:install', () => this.seek(undefined)),
-      )
-    }
+    this.#unsubscribe ??= this.#consensus.followChanges({
+      onChanges: (changes, revision) => this.#receive(changes, revision),
+      onAdvance: (revision) => this.#receive([], revision),
+      onReset: () => this.seek(undefined),
+    })
 
     const head = this.#consensus.position()
     this.#head = head
@@ -96,7 +72,8 @@ export class ChangeFeed {
 
   /** Delivers nothing until the next `seek`. */
   close(): void {
-    for (const unsubscribe of this.#unsubscribe.splice(0)) unsubscribe()
+    this.#unsubscribe?.()
+    this.#unsubscribe = undefined
     this.#head = undefined
     this.#gap = undefined
   }
@@ -129,25 +106,25 @@ export class ChangeFeed {
 
       const changes =
         overtaken.size === 0 ? page.changes : page.changes.map((each) => overtaken.get(cidKey(each.cid)) ?? each)
-      this.#deliver({ kind: 'changes', source: gap.kind === 'pinset' ? 'pinset' : 'log', changes })
+      this.#listeners.onChanges(changes, gap.kind === 'pinset' ? 'pinset' : 'log')
       if (gap === this.#gap) this.#gap = page.rest
     } finally {
       this.#overtaken = undefined
     }
   }
 
-  #receive({ revision, changes }: ConsensusEvents['record:apply']): void {
+  #receive(changes: readonly PinChange[], revision: number): void {
     if (this.#overtaken !== undefined) {
       for (const { cid, record } of changes) this.#overtaken.set(cidKey(cid), { cid, record })
     }
 
     this.#head &&= { history: this.#head.history, revision }
-    this.#deliver({ kind: 'changes', source: 'live', changes })
+    this.#listeners.onChanges(changes, 'live')
   }
 
   #reset({ isReplaced }: { readonly isReplaced: boolean }): void {
     this.#gap = { kind: 'pinset' }
-    this.#deliver({ kind: 'reset', isReplaced })
+    this.#listeners.onReset({ isReplaced })
   }
 
   /** @returns undefined if the log lacks the changes. */

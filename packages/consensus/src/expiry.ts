@@ -4,8 +4,6 @@ import { requestIdOf } from '@pinset/model'
 import type { ReplicaComponents } from '@pinset/replica/internal'
 import { Worker } from '@pinset/resources'
 
-import { followChanges } from './change-feed.ts'
-
 const INTERVAL_MS = 1000
 /** Unpins that are under way at the same time. */
 const MAX_PINS = 256
@@ -13,11 +11,10 @@ const WAITS =
   'Expired pins stay for up to 24 more hours, because the clock has jumped ahead, or this peer was off. If the clock is wrong, set it now'
 
 export function expiry(
-  consensus: Pick<Consensus, 'events' | 'state' | 'logUnpin'>,
+  consensus: Pick<Consensus, 'followChanges' | 'state' | 'logUnpin'>,
   clocks: { agreedMs(): number; passedMs(): number },
   { clock, logger }: Pick<ReplicaComponents, 'clock' | 'logger'>,
 ): LeaderTask {
-  const { events } = consensus
   const duePins = async (beforeMs: number, limit: number, signal: AbortSignal): Promise<readonly PinRecord[]> => {
     const due: PinRecord[] = []
     await using view = await consensus.state({ signal })
@@ -29,7 +26,7 @@ export function expiry(
     let wasWaiting = false
     let removed = 0
     const wake = (): void => worker.wake()
-    const subscribe = (): (() => void)[] => [followChanges({ events }, { onChanges: wake, onReset: wake })]
+    const subscribe = (): (() => void)[] => [consensus.followChanges({ onChanges: wake, onReset: wake })]
     const minPauseMs = (): number => (removed === 0 ? INTERVAL_MS : 0)
 
     const init = { task: 'remove expired pins', clock, logger, logLevel: 'warn', subscribe, minPauseMs } as const

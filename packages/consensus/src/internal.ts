@@ -3,11 +3,12 @@
  *
  * @module `@pinset/consensus/internal`
  */
-export { ChangeFeed, type FeedItem, type FeedSource, followChanges } from './change-feed.ts'
+export { ChangeFeed, type FeedListeners, type FeedSource } from './change-feed.ts'
 export { OPERATION_VERSION } from './codec/limits.ts'
+export { changesToEvents } from './machine/applied-change.ts'
 export type { AllocateAll } from './machine/complete-pin.ts'
 export { createPinsetMachine } from './machine/machine.ts'
-export { PinsetConsensus, type PinsetConsensusComponents } from './pinset-consensus.ts'
+export { PinsetConsensus, type PinsetConsensusComponents, type PinsetEvents } from './pinset-consensus.ts'
 export { type PinsetPage, pinsetPages } from './pinset-pages.ts'
 export { readStoredPinset, rowsToPins, rowsToSettings } from './stored-pinset.ts'
 

@@ -1,5 +1,7 @@
 import {
   type AbortOptions,
+  type AppliedChange,
+  type ChangeListeners,
   type ChangeOutcome,
   type ClusterStatus,
   type Committed,
@@ -35,7 +37,6 @@ import type { CID } from 'multiformats/cid'
 import { listCids, type PinsetCommand, toCommand } from './codec/command-codec.ts'
 import { type PinsetRequest, toLoggedRequest, toRemoval } from './codec/pin-codec.ts'
 import { expiry } from './expiry.ts'
-import { type AppliedChange, changesToEvents } from './machine/applied-change.ts'
 import type { CommandOutcome } from './machine/apply-command.ts'
 import type { Allocate, AllocateAll } from './machine/complete-pin.ts'
 import { DEFAULTS, rowToDefaults } from './machine/defaults-table.ts'
@@ -50,6 +51,11 @@ import { SnapshotView } from './snapshot-view.ts'
 import { findUnapplied } from './unapplied.ts'
 
 const MAX_CHANGED_PINS = 100_000
+
+/** The port `Consensus` has no event for changes, because its listeners could miss those of a snapshot. */
+export interface PinsetEvents extends ConsensusEvents {
+  'record:apply': { readonly revision: number; readonly changes: readonly AppliedChange[] }
+}
 
 /** Everything that the pinset uses to reach the outside. */
 export interface PinsetConsensusComponents extends Omit<ReplicaComponents, 'machine'> {
@@ -68,7 +74,7 @@ export interface PinsetConsensusComponents extends Omit<ReplicaComponents, 'mach
  * members. `Consensus` and `PinLog` in `@pinset/interface` describe the methods.
  */
 export class PinsetConsensus
-  extends Replica<PinsetCommand, CommandOutcome, ConsensusEvents>
+  extends Replica<PinsetCommand, CommandOutcome, PinsetEvents>
   implements Consensus, ExtensionHost, PinLog
 {
   readonly #extensions: readonly Extension[]
@@ -239,6 +245,19 @@ export class PinsetConsensus
     })
   }
 
+  followChanges(listeners: ChangeListeners): () => void {
+    const endChanges = this.events.on('record:apply', ({ revision, changes }) => {
+      if (changes.length > 0) listeners.onChanges(changes, revision)
+      else listeners.onAdvance?.(revision)
+    })
+    const endResets = this.events.on('snapshot:install', ({ revision }) => listeners.onReset(revision))
+
+    return () => {
+      endChanges()
+      endResets()
+    }
+  }
+
   position(): PinsetPosition {
     const { clusterId, epoch, storageId } = this.#storage.identity
     // A snapshot that repairs a state may have the same revision as this state.
@@ -291,9 +310,6 @@ export class PinsetConsensus
     // If an entry has failed, its changes were undone.
     const applied = changes.filter((change) => change.revision <= revision)
     this.emitter.emit('record:apply', { revision, changes: applied })
-
-    const events = changesToEvents(applied)
-    if (events.length > 0) this.emitter.emit('pin:apply', { revision, changes: events })
   }
 
   /** The casts are safe: an idempotency key returns an earlier outcome only for the same kind of request. */

@@ -26,8 +26,8 @@ describe.concurrent('pins that expire', () => {
     onTestFinished(() => cluster.stop())
     const { consensus } = await cluster.follower()
     const removed: string[] = []
-    consensus.events.on('pin:apply', ({ changes }) =>
-      removed.push(...changes.flatMap((each) => (each.kind === 'unpin' ? String(each.cid) : []))),
+    consensus.events.on('record:apply', ({ changes }) =>
+      removed.push(...changes.flatMap((each) => (each.record === undefined ? String(each.cid) : []))),
     )
     const expiring = ['a', 'b', 'c']
     for (const text of expiring) await consensus.logPin(await requestOf(text, { expireAtMs: Date.now() + 2000 }))

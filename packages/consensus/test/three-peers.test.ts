@@ -265,9 +265,9 @@ describe.concurrent('PinsetConsensus of three peers', () => {
     const cluster = await startCluster(onTestFinished, 3)
     const follower = await cluster.follower()
     const seen: string[] = []
-    follower.consensus.events.on('pin:apply', ({ revision, changes }) => {
+    follower.consensus.events.on('record:apply', ({ revision, changes }) => {
       expect(follower.status.appliedIndex).toBeGreaterThanOrEqual(revision)
-      seen.push(...changes.map((change) => (change.kind === 'pin' ? `+${change.pin.name}` : '-')))
+      seen.push(...changes.map(({ record }) => (record === undefined ? '-' : `+${record.pin.name}`)))
     })
     const leaders: (string | null)[] = []
     follower.consensus.events.on('leader:change', ({ leader }) => leaders.push(leader))

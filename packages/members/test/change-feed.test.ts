@@ -10,9 +10,10 @@ const { signal } = new AbortController()
 /** `seen` has a word for each reset and each change. */
 function follow(consensus: SoloConsensus, after: PinsetPosition | undefined) {
   const seen: string[] = []
-  const feed = new ChangeFeed(consensus, (item) => {
-    if (item.kind === 'reset') seen.push(item.isReplaced ? 'replaced' : 'reset')
-    else seen.push(...item.changes.map(({ record }) => `${item.source} ${record?.pin.name ?? 'removed'}`))
+  const feed = new ChangeFeed(consensus, {
+    onChanges: (changes, source) =>
+      void seen.push(...changes.map(({ record }) => `${source} ${record?.pin.name ?? 'removed'}`)),
+    onReset: ({ isReplaced }) => void seen.push(isReplaced ? 'replaced' : 'reset'),
   })
   onTestFinished(() => feed.close())
   feed.seek(after)

@@ -1,11 +1,10 @@
-import { type ConsensusEvents } from '@pinset/interface'
 import { BuiltInConnector } from '@pinset/ipfs-connector'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
 import { startPeer, type TestPeer, type UserName } from '../../../test/support/peers/index.ts'
 import { collect, file, must, streamOf } from '../../ipfs-connector/test/samples.ts'
-import { SyncEmitter } from '../../replica/src/emitter.ts'
+import { startConsensus } from '../../members/test/support/solo-consensus.ts'
 import { forgetBlocksAtRemovals } from '../src/block-cache.ts'
 
 const WAIT = { timeout: 15_000 }
@@ -63,14 +62,14 @@ describe('the block cache of a peer', () => {
     expect(await statusOf('root', cid)).toBe(412)
   })
 
-  it('is empty after a snapshot has replaced the pinset', () => {
-    const events = new SyncEmitter<ConsensusEvents>(() => {})
+  it('is empty after a snapshot has replaced the pinset', async () => {
+    const consensus = await startConsensus()
     let cleared = 0
     const forgetBlocks = (): void => {
       cleared += 1
     }
-    forgetBlocksAtRemovals({ events }, { forgetBlocks })
-    events.emit('snapshot:install', { revision: 7 })
+    forgetBlocksAtRemovals(consensus, { forgetBlocks })
+    consensus.emit('snapshot:install', { revision: 7 })
     expect(cleared).toBe(1)
   })
 

@@ -1,3 +1,4 @@
+import { changesToEvents } from '@pinset/consensus/internal'
 import type { QuotaChange, StoredUser } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
@@ -107,8 +108,8 @@ describe('the users of a cluster', () => {
     onTestFinished(() => cluster.stop())
     const { consensus } = await cluster.leader()
     const changes: string[] = []
-    consensus.events.on('pin:apply', (event) => {
-      for (const { actor, kind } of event.changes) changes.push(`${actor}: ${kind}`)
+    consensus.events.on('record:apply', (event) => {
+      for (const { actor, kind } of changesToEvents(event.changes)) changes.push(`${actor}: ${kind}`)
     })
     const request = await requestOf('x')
     await consensus.logPin({ ...request, name: 'x' }, { actor: 'alice' })

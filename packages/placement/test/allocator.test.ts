@@ -253,9 +253,10 @@ describe('Allocator: a peer that cannot complete a pin', () => {
     await consensus.put(pin)
     const history: string[] = []
     let allocations = allocationsOf(pin)
-    consensus.events.on('pin:apply', ({ changes }) => {
-      const pinned = changes.flatMap((change) => (change.kind === 'pin' ? change.pin : []))
-      allocations = allocationsOf(pinned[0])
+    consensus.events.on('record:apply', ({ changes: [change] }) => {
+      if (change === undefined) return
+
+      allocations = allocationsOf(change.record?.pin)
       history.push(allocations.join())
     })
     const empty = {

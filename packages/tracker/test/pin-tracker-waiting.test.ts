@@ -115,7 +115,7 @@ describe('PinTracker', () => {
       await consensus.silently(() => consensus.put(first))
       const { revision } = consensus
       const changes = Array.from({ length: 100_001 }, (_, n) => {
-        return { cid: CID.createV1(n, first.cid.multihash), record: undefined }
+        return { cid: CID.createV1(n, first.cid.multihash), record: undefined, revision, owners: [], actor: '' }
       })
       consensus.emit('record:apply', { revision, changes })
       expect(tracker.isBehind).toBe(true)

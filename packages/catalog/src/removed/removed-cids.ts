@@ -1,5 +1,5 @@
 /** Tells from memory whether a CID may be in the list of removed pins, which has no index by CID. */
-import { type ExtensionHost, followChanges } from '@pinset/consensus/internal'
+import type { ExtensionHost } from '@pinset/consensus/internal'
 import type { AbortOptions, Consensus, Startable } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { crc32 } from 'node:zlib'
@@ -21,7 +21,7 @@ export class RemovedCids implements Startable {
   }
 
   async start(): Promise<void> {
-    this.#unsubscribe = followChanges(this.#consensus, {
+    this.#unsubscribe = this.#consensus.followChanges({
       onChanges: (changes) => {
         for (const { cid, record, before } of changes) {
           const hasBecomeDirect = record?.pin.mode === 'direct' && before?.pin.mode === 'recursive'

@@ -5,7 +5,6 @@
  * A removal takes effect only if the successor still exists. So two requests never replace each other. The state
  * machine also refuses it if the name keeps more versions by now: see `PinRequest.causedByKeep`.
  */
-import { followChanges } from '@pinset/consensus/internal'
 import type {
   Consensus,
   IndexedRequest,
@@ -46,7 +45,7 @@ const MAX_REQUESTS_PER_ROUND = 100_000
 const MAX_COMPARED_VERSIONS = 32
 
 export interface OldVersionsComponents extends VerifyCopiesComponents {
-  readonly consensus: Pick<Consensus, 'events' | 'find' | 'logSuccessor' | 'logUnpin' | 'peers' | 'state'>
+  readonly consensus: Pick<Consensus, 'followChanges' | 'find' | 'logSuccessor' | 'logUnpin' | 'peers' | 'state'>
   readonly logger: Logger
 }
 
@@ -63,7 +62,7 @@ export function releaseOldVersions(components: OldVersionsComponents): LeaderTas
     const onChanges = (changes: readonly PinChange[]): void => {
       if (changes.some(({ record }) => record?.requests.some(({ successor }) => successor))) wake()
     }
-    const subscribe = (): (() => void)[] => [followChanges(consensus, { onChanges, onReset: wake })]
+    const subscribe = (): (() => void)[] => [consensus.followChanges({ onChanges, onReset: wake })]
 
     const worker = new Worker({ task: 'remove old versions', logger, subscribe }, async () => {
       // With any other signal than that of the leadership, a write would be forwarded to the next leader.

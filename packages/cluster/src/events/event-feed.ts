@@ -4,7 +4,9 @@
  * - Changes of the pinset come from the log, also while nobody reads. So a reader can begin at an earlier revision.
  * - The status of pins is not replicated. This peer asks the members for it, but only while it has readers.
  */
+import { changesToEvents } from '@pinset/consensus/internal'
 import {
+  type AppliedChange,
   type ClusterEvent,
   type ClusterStatus,
   type PinsetChange,
@@ -62,17 +64,16 @@ export class EventFeed implements Startable {
 
   async start(): Promise<void> {
     const { consensus, rpc } = this.#components
-    const { events } = consensus
     const status = consensus.status()
     this.#buffer.skipTo(status.appliedIndex)
     this.#compare(status)
 
     this.#unsubscribe.push(
-      events.on('pin:apply', ({ changes }) =>
-        this.#buffer.add(toVisibleChanges(changes), { isRead: this.#readers > 0 }),
-      ),
-      events.on('snapshot:install', ({ revision }) => this.#buffer.skipTo(revision)),
-      events.on('status:change', (changed) => this.#compare(changed)),
+      consensus.followChanges({
+        onChanges: (changes) => this.#addChanges(changes),
+        onReset: (revision) => this.#buffer.skipTo(revision),
+      }),
+      consensus.events.on('status:change', (changed) => this.#compare(changed)),
       rpc.handle(CHANGES, ({ after }, { signal }) => this.#respondWithChanges(after, signal)),
     )
   }
@@ -109,6 +110,11 @@ export class EventFeed implements Startable {
   /** See `Cluster.changes`. */
   changes(after: number, until: number): readonly PinsetChange[] | undefined {
     return this.#buffer.changes(after, until)
+  }
+
+  #addChanges(changes: readonly AppliedChange[]): void {
+    const events = changesToEvents(changes)
+    if (events.length > 0) this.#buffer.add(toVisibleChanges(events), { isRead: this.#readers > 0 })
   }
 
   /** Reports the members or the leader if a reader can see a difference. */

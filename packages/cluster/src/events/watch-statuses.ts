@@ -2,7 +2,6 @@
  * Asks all members for which pins their status has changed. Members do not send this by themselves, so it costs nothing
  * while nobody reads.
  */
-import { followChanges } from '@pinset/consensus/internal'
 import type { ClusterEvent, Consensus, Logger, PeerId, PinRecord, Rpc } from '@pinset/interface'
 import type { PinInfoResponse } from '@pinset/members'
 import { cidKey, isShard, rootsOfShard } from '@pinset/model'
@@ -34,7 +33,7 @@ export function watchStatuses({ consensus, rpc, logger }: WatchComponents, optio
   const { pauseMs, report, signal } = options
   const watched = new Map<PeerId, Worker>()
   const removedShards = new LRUCache<string, true>({ max: MAX_REMOVED_SHARDS })
-  const unsubscribe = followChanges(consensus, {
+  const unsubscribe = consensus.followChanges({
     onChanges(changes) {
       for (const { cid, record, before } of changes) {
         if (record === undefined && before !== undefined && isShard(before)) removedShards.set(cidKey(cid), true)

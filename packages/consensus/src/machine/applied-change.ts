@@ -1,13 +1,5 @@
-/** What the state machine tells about a changed pin, and the events that users get for it. */
-import type { PinChange, PinRecord, PinsetChange } from '@pinset/interface'
-
-/** `PinsetChange` describes the further fields. */
-export interface AppliedChange extends PinChange {
-  readonly revision: number
-  readonly owners: readonly string[]
-  /** Empty: not known. */
-  readonly actor: string
-}
+/** The events that users get for the changes of pins. */
+import type { AppliedChange, PinRecord, PinsetChange } from '@pinset/interface'
 
 type Mutable<Value> = { -readonly [Key in keyof Value]: Value[Key] }
 

@@ -3,13 +3,12 @@
  *
  * The checks have this order: the idempotency key, `ifModifiedIndex`, the name, the request itself.
  */
-import { NAME_CONFLICT, type PinManyOutcome } from '@pinset/interface'
+import { type AppliedChange, NAME_CONFLICT, type PinManyOutcome } from '@pinset/interface'
 import type { ApplyContext } from '@pinset/replica'
 import type { CID } from 'multiformats/cid'
 
 import { listCids, type PinsetCommand } from '../codec/command-codec.ts'
 import type { KeyedOutcome, OperationOutcome, PinsetRequest } from '../codec/pin-codec.ts'
-import type { AppliedChange } from './applied-change.ts'
 import { changeDefaults } from './defaults-table.ts'
 import { type Extension, readExtensionRequest, renameReferences } from './extension.ts'
 import { PIN_KEYS } from './idempotency-table.ts'

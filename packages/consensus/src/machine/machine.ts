@@ -1,5 +1,5 @@
 /** The pinset as a state machine: LogPin, LogUnpin, quotas, and the commands of its extensions. */
-import { type PinRequest, RefusedError } from '@pinset/interface'
+import { type AppliedChange, type PinRequest, RefusedError } from '@pinset/interface'
 import { allocationsOf, shardsOf } from '@pinset/model'
 import { neededExtensionVersion, neededVersion } from '@pinset/protocol'
 import type { PrepareContext, StateMachine } from '@pinset/replica'
@@ -9,7 +9,6 @@ import { commandCodec, listCids, type PinsetCommand } from '../codec/command-cod
 import { OPERATION_VERSION } from '../codec/limits.ts'
 import { allocateShards } from './allocate-shards.ts'
 import { ALLOCATIONS } from './allocation-table.ts'
-import type { AppliedChange } from './applied-change.ts'
 import { applyCommand, type CommandOutcome } from './apply-command.ts'
 import { type Allocate, type AllocateAll, completePins } from './complete-pin.ts'
 import { DEFAULTS } from './defaults-table.ts'

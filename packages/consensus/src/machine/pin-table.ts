@@ -1,5 +1,6 @@
 /** Adds, changes and removes pin requests. A CID has a row exactly while it has a request. */
 import {
+  type AppliedChange,
   type ChangeOutcome,
   MAX_ROW_BYTES,
   type PinOutcome,
@@ -29,7 +30,6 @@ import type { PinsetCommand } from '../codec/command-codec.ts'
 import { cids } from '../codec/fields.ts'
 import { allocations, encodeRequest, rowRequest, size, type SizedRequest } from '../codec/pin-codec.ts'
 import type { LoggedRequest, LoggedUpdate, Removal, Rename } from '../codec/pin-codec.ts'
-import type { AppliedChange } from './applied-change.ts'
 import { NameWriter } from './name-table.ts'
 import { countUsage, findQuotaRefusal, nextCreatedMs } from './owner-table.ts'
 import { listIndexKeys } from './pin-index.ts'

@@ -1,7 +1,6 @@
 /** The replicated pinset, for the other parts of a peer. */
 import type { CID } from 'multiformats/cid'
 
-import type { PinsetChange } from '../events.ts'
 import type { AbortOptions, PinManyOptions, ReadOptions, WriteOptions, Written } from '../options.ts'
 import type { PeerId } from '../peer.ts'
 import type { PinDefaults } from '../pins/defaults.ts'
@@ -188,19 +187,27 @@ export interface PinChange {
   readonly isReport?: boolean | undefined
 }
 
-/** The events of `Consensus.events`, by name. */
+/** A change that a log entry has made on this peer. `PinsetChange` describes the further fields. */
+export interface AppliedChange extends PinChange {
+  readonly revision: number
+  readonly owners: readonly string[]
+  /** Empty: not known. */
+  readonly actor: string
+}
+
+/** The listeners of `Consensus.followChanges`. They run on Raft's thread, so they must be quick. */
+export interface ChangeListeners {
+  /** Gets the changes of one batch of log entries, in order: at least one. A change without `before` is a new pin. */
+  onChanges(changes: readonly AppliedChange[], revision: number): void
+  /** A snapshot or a rollback has replaced the pinset. Any pin may have changed, and `onChanges` does not say which. */
+  onReset(revision: number): void
+  /** Called instead of `onChanges` after a batch that has changed no pin. */
+  onAdvance?(revision: number): void
+}
+
+/** The events of `Consensus.events`, by name. For the changes of pins, see `Consensus.followChanges`. */
 export interface ConsensusEvents extends ReplicaEvents {
   'status:change': ClusterStatus
-  /**
-   * The changes of one batch of applied log entries, in order. A listener may miss events, so it also has to reconcile
-   * with the pinset.
-   */
-  'pin:apply': { readonly revision: number; readonly changes: readonly PinsetChange[] }
-  /**
-   * The changed records of one batch of applied log entries, for the change feed. Comes after each batch, even if no
-   * record has changed.
-   */
-  'record:apply': { readonly revision: number; readonly changes: readonly PinChange[] }
 }
 
 /** The options of a change of a stored request. */
@@ -346,6 +353,12 @@ export interface Consensus extends Replication {
    * Needs no quorum. Only the first call reads the log.
    */
   unapplied(): Promise<UnappliedEntries>
+  /**
+   * Reports the changes of the pinset from now on. To continue from a stored position, use a `ChangeFeed`.
+   *
+   * @returns a function that ends the subscription.
+   */
+  followChanges(listeners: ChangeListeners): () => void
   /** The position of the applied state. Reads only memory. */
   position(): PinsetPosition
   /**

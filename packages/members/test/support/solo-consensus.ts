@@ -9,11 +9,11 @@ import {
   OPERATION_VERSION,
   PinsetConsensus,
   type PinsetConsensusComponents,
+  type PinsetEvents,
 } from '@pinset/consensus/internal'
 import {
   type AbortOptions,
   type ClusterStatus,
-  type ConsensusEvents,
   type Emitter,
   type LogPinOptions,
   type Member,
@@ -165,7 +165,7 @@ export class SoloConsensus extends PinsetConsensus {
     this.emit('snapshot:install', { revision: this.revision })
   }
 
-  emit<Name extends keyof ConsensusEvents>(name: Name, event: ConsensusEvents[Name]): void {
+  emit<Name extends keyof PinsetEvents>(name: Name, event: PinsetEvents[Name]): void {
     if (name === 'snapshot:install') this.#snapshots += 1
     this.emitter.emit(name, event)
   }
@@ -176,7 +176,7 @@ export class SoloConsensus extends PinsetConsensus {
     return { history: `${history}/${this.#snapshots}`, revision }
   }
 
-  override get events(): Emitter<ConsensusEvents> {
+  override get events(): Emitter<PinsetEvents> {
     // The constructor of the base class listens too, before the fields of this class exist.
     if (!Object.hasOwn(this, 'members')) return super.events
 

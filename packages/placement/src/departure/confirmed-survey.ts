@@ -6,7 +6,7 @@ import { isAllocatedTo } from '@pinset/model'
 import { CopySurvey } from './copy-survey.ts'
 
 interface Components {
-  readonly consensus: Pick<Consensus, 'events' | 'find' | 'state' | 'status' | 'waitForSync'>
+  readonly consensus: Pick<Consensus, 'find' | 'followChanges' | 'state' | 'status' | 'waitForSync'>
   readonly rpc: Pick<Rpc, 'call'>
 }
 
@@ -23,10 +23,16 @@ export async function runConfirmedSurvey<Result>(
   { signal }: AbortOptions,
 ): Promise<{ readonly result: Result; readonly isConfirmed: boolean }> {
   const movedFrom = new Set<PeerId>()
-  const unsubscribe = consensus.events.on('record:apply', ({ changes }) => {
-    for (const { peerId } of members) {
-      if (changes.some((change) => isMovedFrom(change, peerId))) movedFrom.add(peerId)
-    }
+  const unsubscribe = consensus.followChanges({
+    onChanges(changes) {
+      for (const { peerId } of members) {
+        if (changes.some((change) => isMovedFrom(change, peerId))) movedFrom.add(peerId)
+      }
+    },
+    // A snapshot does not say which pins have moved.
+    onReset() {
+      for (const { peerId } of members) movedFrom.add(peerId)
+    },
   })
 
   try {

@@ -43,7 +43,7 @@ const RETRY_MS = 400
 const STAT_MS = 1_000
 
 interface Components {
-  readonly consensus: Pick<Consensus, 'events' | 'find' | 'state' | 'status' | 'waitForSync'>
+  readonly consensus: Pick<Consensus, 'find' | 'followChanges' | 'state' | 'status' | 'waitForSync'>
   readonly dialer: ConnectionSource
   readonly reports: Pick<MemberReports, 'get'>
   readonly rpc: Pick<Rpc, 'call'>

@@ -62,7 +62,10 @@ interface FailedCopy {
 }
 
 interface MovePinsAwayComponents {
-  readonly consensus: Pick<Consensus, 'events' | 'find' | 'leader' | 'peers' | 'state' | 'status' | 'waitForSync'>
+  readonly consensus: Pick<
+    Consensus,
+    'find' | 'followChanges' | 'leader' | 'peers' | 'state' | 'status' | 'waitForSync'
+  >
   readonly reports: Pick<MemberReports, 'ask'>
   readonly rpc: Pick<Rpc, 'call'>
   /** Lists the pins and shards that have failed on some member. */

@@ -6,7 +6,7 @@
  *
  * Invariant: the node gets a position only with or after all changes up to this position.
  */
-import { ChangeFeed, type ExtensionHost, type FeedItem, type FeedSource } from '@pinset/consensus/internal'
+import { ChangeFeed, type ExtensionHost, type FeedSource } from '@pinset/consensus/internal'
 import {
   type AccessChanges,
   type Consensus,
@@ -89,7 +89,10 @@ export class NodeAccess implements Startable {
   constructor(components: NodeAccessComponents, maxChanges = MAX_CHANGES) {
     this.#components = components
     this.#maxChanges = maxChanges
-    this.#feed = new ChangeFeed(components.consensus, (item) => this.#receive(item))
+    this.#feed = new ChangeFeed(components.consensus, {
+      onChanges: (changes, source) => this.#receive(changes, source),
+      onReset: (reset) => this.#reset(reset),
+    })
 
     const { logger } = components
     const init = { task: 'tell the IPFS node which pins are public', logger, subscribe: () => this.#subscribe() }
@@ -237,13 +240,15 @@ export class NodeAccess implements Startable {
     return this.#flushed.promise
   }
 
-  #receive(item: FeedItem): void {
-    if (item.kind === 'changes' && item.source === 'live') {
-      this.#queue(item.changes)
-    } else if (item.kind === 'changes') {
-      const roots = item.changes.map(toRoot)
-      this.#page = item.source === 'log' ? roots : roots.filter(isPublic)
-    } else if (this.#session !== undefined && (this.#session.phase === 'seeking' || !item.isReplaced)) {
+  #receive(changes: readonly PinChange[], source: 'live' | 'log' | 'pinset'): void {
+    if (source === 'live') return this.#queue(changes)
+
+    const roots = changes.map(toRoot)
+    this.#page = source === 'log' ? roots : roots.filter(isPublic)
+  }
+
+  #reset({ isReplaced }: { readonly isReplaced: boolean }): void {
+    if (this.#session !== undefined && (this.#session.phase === 'seeking' || !isReplaced)) {
       this.#session.phase = 'reset'
     } else {
       // A snapshot may have undone the waiting changes.

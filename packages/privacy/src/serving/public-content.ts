@@ -4,7 +4,7 @@
  * The pinset of this peer decides. The IPFS node and other members only name the pins that contain a block. A refusal
  * does not read the block, and asks nobody outside of the cluster.
  */
-import { type ExtensionHost, followChanges } from '@pinset/consensus/internal'
+import type { ExtensionHost } from '@pinset/consensus/internal'
 import { IDENTITY, MAX_INLINE_BYTES, RAW } from '@pinset/dag'
 import {
   type AbortOptions,
@@ -38,7 +38,16 @@ import { PublicModes } from './public-modes.ts'
 export interface PublicContentComponents extends MemberSearchComponents {
   readonly consensus: Pick<
     Consensus & ExtensionHost,
-    'all' | 'events' | 'find' | 'isDiverged' | 'ready' | 'state' | 'status' | 'waitForRevision' | 'waitForSync'
+    | 'all'
+    | 'events'
+    | 'followChanges'
+    | 'find'
+    | 'isDiverged'
+    | 'ready'
+    | 'state'
+    | 'status'
+    | 'waitForRevision'
+    | 'waitForSync'
   >
   /** Undefined: the node has no index of links, so this peer walks the public pins. */
   readonly access: Pick<IpfsAccess, 'publicPins'> | undefined
@@ -116,7 +125,7 @@ export class PublicContent implements Startable {
     }
 
     this.#ends.push(
-      followChanges(consensus, { onChanges, onReset: invalidate }),
+      consensus.followChanges({ onChanges, onReset: invalidate }),
       watchDenylist(consensus, () => {
         this.#denyChanges += 1
         this.#blocks.forget()

@@ -7,7 +7,6 @@
  *
  * The list has the shards of a pin instead of its root, so that small volunteers can take parts.
  */
-import { followChanges } from '@pinset/consensus/internal'
 import { LIST_NAME } from '@pinset/endpoints'
 import {
   type Denylist,
@@ -75,7 +74,7 @@ export class ListBuilder implements Startable {
 
     const { consensus, logger, peerId } = peer
     const subscribe = (): (() => void)[] => [
-      followChanges(consensus, { onChanges: (changes) => this.#noteChanges(changes), onReset: () => this.#noteAll() }),
+      consensus.followChanges({ onChanges: (changes) => this.#noteChanges(changes), onReset: () => this.#noteAll() }),
       consensus.events.on('leader:change', () => this.#noteAll()),
     ]
 

@@ -3,7 +3,6 @@
  *
  * A cached choice is never older than the applied pinset. Only what it says about copies may be up to a second old.
  */
-import { followChanges } from '@pinset/consensus/internal'
 import type { DomainStatus } from '@pinset/endpoints'
 import type { Consensus, ListedRequest, OwnedName, PeerId, PinChange, Rpc, Startable } from '@pinset/interface'
 import { askStatus, MAX_CIDS_PER_REQUEST, type MemberReports } from '@pinset/members'
@@ -33,7 +32,7 @@ const CATCH_UP_WAIT_MS = 5_000
 const MAX_CACHED_NAMES = 20_000
 
 export interface ServedVersionsComponents {
-  readonly consensus: Pick<Consensus, 'events' | 'find' | 'hasShards' | 'ready' | 'state' | 'status'>
+  readonly consensus: Pick<Consensus, 'followChanges' | 'find' | 'hasShards' | 'ready' | 'state' | 'status'>
   readonly tracker: Pick<PinTracker, 'complete'>
   readonly reports: Pick<MemberReports, 'get'>
   readonly rpc: Pick<Rpc, 'call'>
@@ -91,7 +90,7 @@ export class ServedVersions implements Startable {
     const { consensus } = this.#components
     this.#started = consensus.ready({ signal: AbortSignal.timeout(CATCH_UP_WAIT_MS) }).catch(() => {})
     this.#ends = [
-      followChanges(consensus, {
+      consensus.followChanges({
         onChanges: (changes) => this.#forgetChanged(changes),
         onReset: () => this.#names.forEach(forget),
       }),

@@ -4,7 +4,7 @@
  * Invariant: if a pin is allocated to this peer, is not `isNew` and has no row, then its copy is complete. This does
  * not hold while the feed lists a state that has replaced another one.
  */
-import { ChangeFeed, type FeedItem } from '@pinset/consensus/internal'
+import { ChangeFeed } from '@pinset/consensus/internal'
 import { type IpfsCopy, type Pin, PIN_STATUSES, type PinChange, type PinRecord } from '@pinset/interface'
 import { allocationsOf, cidKey, isShard, shardsOf } from '@pinset/model'
 import { Worker } from '@pinset/resources'
@@ -61,7 +61,10 @@ export class Cursor {
   constructor(context: CursorContext) {
     const { consensus, logger, pace, store } = context
     this.#context = context
-    this.#feed = new ChangeFeed(consensus, (item) => this.#receive(item))
+    this.#feed = new ChangeFeed(consensus, {
+      onChanges: (changes, source) => this.#receive(changes, source),
+      onReset: (reset) => this.#reset(reset),
+    })
     this.#reader = new Worker({ task: 'read missed changes of the pinset', logger }, (signal) =>
       this.#readMissed(signal),
     )
@@ -165,11 +168,8 @@ export class Cursor {
     return this.#missed
   }
 
-  #receive(item: FeedItem): void {
-    if (item.kind === 'reset') return this.#reset(item)
-
+  #receive(changes: readonly PinChange[], source: 'live' | 'log' | 'pinset'): void {
     const { consensus, onChanges, onPrivate, pace, store } = this.#context
-    const { changes, source } = item
     if (store.pending + changes.length > MAX_PENDING) return this.#seek(store.cursor.history)
 
     for (const change of changes) {

@@ -8,7 +8,7 @@
  * - another peer has a complete copy, and the pin is not allocated here or does not fit here, or
  * - its download has filled this node, and the cluster has never had all of it.
  */
-import { followChanges, pinsetPages } from '@pinset/consensus/internal'
+import { pinsetPages } from '@pinset/consensus/internal'
 import {
   DivergedError,
   type PeerId,
@@ -63,7 +63,7 @@ export class PinsetRoots implements WantedRoots {
     for (const cid of tooLarge) this.#tooLarge.add(cidKey(cid.toV1()))
 
     // The pinset may change while this function waits.
-    const unsubscribe = followChanges(consensus, {
+    const unsubscribe = consensus.followChanges({
       onChanges(changes) {
         for (const { record, isReport } of changes) {
           if (record !== undefined && isReport !== true) keep(record.pin)

@@ -206,7 +206,9 @@ function pins(peer: ScenarioPeer): Promise<string> {
 /** Adds a listener that writes as soon as it gets the event, while the event is still being delivered. */
 function onPin(command: Command, peer: ScenarioPeer): string {
   const cid = cidOf(command.argument('CID'))
-  const off = peer.consensus.events.on('pin:apply', () => {
+  const off = peer.consensus.events.on('record:apply', ({ changes }) => {
+    if (changes.length === 0) return
+
     off()
     peer.consensus.logPin({ ...ON_ALL_PEERS, cid }).catch(() => {})
   })

@@ -87,8 +87,10 @@ export class ConnectionCommands {
     const { events } = peer.consensus
     const tell = (text: string): void => this.#world.note(`${peer.peerId} ${text}`)
     const offs = [
-      events.on('pin:apply', ({ revision, changes }) => {
-        const last = new Map(changes.map((each) => [nameOfCid((each.kind === 'pin' ? each.pin : each).cid), each.kind]))
+      events.on('record:apply', ({ revision, changes }) => {
+        if (changes.length === 0) return
+
+        const last = new Map(changes.map(({ cid, record }) => [nameOfCid(cid), record ? 'pin' : 'unpin']))
         const list = (kind: string): string => [...last.keys()].filter((name) => last.get(name) === kind).join(' ')
         tell(`applied ${revision}: +(${list('pin')}) -(${list('unpin')})`)
       }),
