@@ -1,90 +1,135 @@
 /**
- * Each test belongs to exactly one mode of `vitest --mode`. Without a mode, all tests run.
+ * The folder of a test gives its project, and the suffix of its file gives its level. See test/README.md.
  *
- * - `quick` is `npm test`.
- * - `long` is what `.ci/run` adds before a change lands.
- * - `full` is what `npm run verify:full` adds to that.
+ * `--mode LEVEL` runs the tests of one level. Without a mode, all tests run.
  */
-import { globSync, readdirSync, readFileSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { join, resolve as resolvePath, sep } from 'node:path'
-import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
+import { join, matchesGlob, relative } from 'node:path'
+import { configDefaults, defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
+type TestOptions = NonNullable<TestProjectInlineConfiguration['test']>
+
 const root = import.meta.dirname
+const cores = availableParallelism()
 
-/** In a quick file, the tests and suites with this word in their name belong to the mode `long`. */
-const LONG_TEST = '@long'
-
-/** The longest files of their projects. After all others, they would leave a core without work. */
-const FIRST = [
-  'test/simulation/model/model.long.test.ts',
-  'test/simulation/simulator/peers/{seeds-to-*,crash-points}.*test.ts',
-  'test/end-to-end/{pages,windows,faults,membership,content,dashboard,files-page,file-browser,problems,recovery,backups,restore,allocations,copies,clients}.*test.ts',
-  'test/simulation/scenarios/peer/peers.test.ts',
-  'packages/consensus/test/{lost-database,recovery}.*test.ts',
-  'packages/placement/test/move-pins-away.test.ts',
-  'packages/ipfs-connector/test/conformance/*.test.ts',
-]
-
-/** With slashes on every system, because Vitest takes these paths as patterns. */
-function findFiles(patterns: readonly string[]): string[] {
-  return globSync(patterns, { cwd: root }).map((file) => file.replaceAll(sep, '/'))
+interface Level {
+  readonly files: string
+  readonly exclude?: readonly string[]
+  /** Replaces the time limits of the projects in `IN_PROCESS`, because a whole level keeps the machine busy. */
+  readonly timeoutMs?: number
 }
 
-class LongestFirst extends BaseSequencer {
-  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const first = new Set(globSync(FIRST, { cwd: root }).map((file) => join(root, file)))
-    const isLong = ({ moduleId }: TestSpecification): number => Number(first.has(resolvePath(moduleId)))
-    return (await super.sort(files)).toSorted((one, other) => isLong(other) - isLong(one))
-  }
+const QUICK: Level = { files: '*.test.ts', exclude: ['**/*.{long,full}.test.ts'] }
+const SLOWER_LEVELS: Readonly<Record<string, Level>> = {
+  long: { files: '*.long.test.ts', timeoutMs: 300_000 },
+  full: { files: '*.full.test.ts', timeoutMs: 300_000 },
+}
+const ALL_LEVELS: Level = { files: '*.test.ts' }
+
+interface Project {
+  readonly name: string
+  readonly folders: readonly string[]
+  /** Subfolders that belong to other projects. */
+  readonly except?: readonly string[]
+  readonly timeoutMs: number
+  /** Default: one for each core. */
+  readonly workers?: number
 }
 
-const IN_PROCESS = [
+/** These tests run the sources in their own process. */
+const IN_PROCESS: readonly Project[] = [
   ...readdirSync(join(root, 'packages')).map((name) => ({
     name,
-    folder: `packages/${name}/{src,test}`,
+    folders: [`packages/${name}/src`, `packages/${name}/test`],
     timeoutMs: 20_000,
   })),
-  { name: 'integration', folder: 'test/{integration,support,compatibility,campaigns/mutants}', timeoutMs: 60_000 },
-  { name: 'scenarios', folder: 'test/simulation/{scenarios,linearizability}', timeoutMs: 60_000 },
-  { name: 'all-features', folder: 'test/simulation/model', timeoutMs: 300_000 },
-  { name: 'simulator', folder: 'test/simulation/simulator', timeoutMs: 300_000 },
+  {
+    name: 'integration',
+    folders: ['test/integration', 'test/support', 'test/compatibility', 'test/campaigns/mutants'],
+    timeoutMs: 60_000,
+  },
+  { name: 'scenarios', folders: ['test/simulation/scenarios', 'test/simulation/linearizability'], timeoutMs: 60_000 },
+  { name: 'all-features', folders: ['test/simulation/model'], timeoutMs: 300_000 },
+  { name: 'simulator', folders: ['test/simulation/simulator'], timeoutMs: 300_000 },
+]
+
+/** These tests start processes of the built packages. Peers mostly wait, so three files can share two cores. */
+const END_TO_END: Project = {
+  name: 'end-to-end',
+  folders: ['test/end-to-end', 'test/campaigns/processes'],
+  except: ['test/end-to-end/machines', 'test/end-to-end/installation'],
+  timeoutMs: 180_000,
+  workers: 3,
+}
+const MACHINES: Project = { name: 'machines', folders: ['test/end-to-end/machines'], timeoutMs: 180_000, workers: 1 }
+const INSTALLATION: Project = { ...MACHINES, name: 'installation', folders: ['test/end-to-end/installation'] }
+
+/** The longest files start first. After all others, they would leave a core without work. */
+const LONGEST = [
+  'packages/ipfs-connector/test/conformance/*',
+  'test/end-to-end/{pages,windows,faults,membership,content,dashboard,files-page,file-browser,problems}.*',
+  'test/end-to-end/{recovery,backups,restore,allocations,copies,clients}.*',
+  'test/integration/{planner,bring-back,pool,shard-sharing,public,provenance}.*',
+  'test/simulation/model/model.*',
+  'test/simulation/scenarios/peer/peers.*',
+  'test/simulation/simulator/peers/{seeds-to-*,crash-points}.*',
 ]
 
 /** Each worker and each process of a peer loads many modules. They start faster when they find compiled code. */
 const env = { NODE_COMPILE_CACHE: join(root, 'node_modules', '.cache', 'pinset-tests') }
 
-function modeOf(file: string): string {
-  return /\.(long|full)\.test\.ts$/u.exec(file)?.[1] ?? 'quick'
+class LongestFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const isLong = ({ moduleId }: TestSpecification): boolean =>
+      LONGEST.some((pattern) => matchesGlob(relative(root, moduleId), pattern))
+    const sorted = await super.sort(files)
+    return [...sorted.filter(isLong), ...sorted.filter((file) => !isLong(file))]
+  }
 }
 
-/** The test files of a mode in a folder. */
-function filesIn(folder: string, mode: string): string[] {
-  const files = findFiles([`${folder}/**/*.test.ts`])
-  return ['quick', 'long', 'full'].includes(mode) ? files.filter((file) => modeOf(file) === mode) : files
+export default defineConfig(({ mode }) => ({
+  test: {
+    projects: mode === 'quick' ? createQuickProjects() : createProjects(SLOWER_LEVELS[mode] ?? ALL_LEVELS),
+    sequence: { sequencer: LongestFirst },
+    coverage: { provider: 'v8', include: ['packages/*/src/**'] },
+  },
+}))
+
+/** The projects with processes run one after the other, after all other projects. */
+function createProjects(level: Level): TestProjectInlineConfiguration[] {
+  return [
+    ...IN_PROCESS.map((project) => inProcess(project, level)),
+    withProcesses(END_TO_END, level, { sequence: { groupOrder: 1 } }),
+    withProcesses(MACHINES, level, { sequence: { groupOrder: 2 } }),
+    withProcesses(INSTALLATION, level, { sequence: { groupOrder: 3 }, hookTimeout: 600_000, env: {} }),
+  ]
 }
 
 /**
- * Node.js runs the TypeScript sources itself, which is faster than Vite. The files of a project share their workers,
- * and so the loaded modules.
+ * One project has all tests without processes, so each worker loads the modules only once. Many tests wait, so there
+ * are more workers than cores.
  */
-function inProcess(
-  name: string,
-  include: string[],
-  timeoutMs: number,
-  maxWorkers: number,
-): TestProjectInlineConfiguration {
+function createQuickProjects(): TestProjectInlineConfiguration[] {
+  const workers = cores + 2
+  const folders = IN_PROCESS.flatMap((project) => project.folders)
+  return [
+    withProcesses({ ...END_TO_END, workers }, QUICK),
+    inProcess({ name: 'packages', folders, timeoutMs: 60_000, workers }, QUICK),
+  ]
+}
+
+/** Node.js runs the TypeScript sources itself, which is faster than Vite. Files share their workers. */
+function inProcess(project: Project, level: Level): TestProjectInlineConfiguration {
   // The `pinset-source` condition runs the sources of sibling packages without a build.
   const resolve = { conditions: ['pinset-source', 'node', 'import', 'module', 'default'] }
+  const timeoutMs = level.timeoutMs ?? project.timeoutMs
   return {
     resolve,
     ssr: { resolve },
     test: {
-      name,
-      include,
-      env,
-      maxWorkers,
+      ...selectTests(project, level),
       setupFiles: ['test/support/property-seed.ts'],
       testTimeout: timeoutMs,
       hookTimeout: timeoutMs,
@@ -94,71 +139,16 @@ function inProcess(
   }
 }
 
-const PROCESS_FOLDERS = {
-  'end-to-end': ['test/end-to-end', 'test/campaigns/processes'],
-  machines: ['test/end-to-end/machines'],
+function withProcesses(project: Project, level: Level, options?: TestOptions): TestProjectInlineConfiguration {
+  return { test: { ...selectTests(project, level), testTimeout: project.timeoutMs, hookTimeout: 120_000, ...options } }
 }
 
-/** Real processes of the built packages. */
-function withProcesses(
-  name: keyof typeof PROCESS_FOLDERS,
-  mode: string,
-  maxWorkers: number,
-  groupOrder: number,
-): TestProjectInlineConfiguration {
-  const include = PROCESS_FOLDERS[name]
-    .flatMap((folder) => filesIn(folder, mode))
-    .filter((file) => name === 'machines' || !/\/(?:machines|installation)\//u.test(file))
+function selectTests({ name, folders, except = [], workers = cores }: Project, level: Level): TestOptions {
   return {
-    test: { name, include, env, maxWorkers, testTimeout: 180_000, hookTimeout: 120_000, sequence: { groupOrder } },
+    name,
+    include: folders.map((folder) => `${folder}/**/${level.files}`),
+    exclude: [...configDefaults.exclude, ...except.map((folder) => `${folder}/**`), ...(level.exclude ?? [])],
+    maxWorkers: workers,
+    env,
   }
 }
-
-/**
- * All packages share their workers, and no group of tests waits for another one. Many tests wait, so there are more
- * workers than cores.
- */
-function quickProjects(): TestProjectInlineConfiguration[] {
-  const workers = availableParallelism() + 2
-  const files = IN_PROCESS.flatMap(({ folder }) => filesIn(folder, 'quick'))
-  return [withProcesses('end-to-end', 'quick', workers, 0), inProcess('packages', files, 60_000, workers)]
-}
-
-/**
- * One project for each package. Vitest leaves one core free by itself, which is half of a small machine. So the
- * projects ask for all cores.
- */
-function allProjects(mode: string): TestProjectInlineConfiguration[] {
-  return [
-    ...IN_PROCESS.map(({ name, folder, timeoutMs }) =>
-      inProcess(name, filesIn(folder, mode), timeoutMs, availableParallelism()),
-    ),
-    // Peers wait more than they work, so three files together use two cores well. The three machines need both cores
-    // for themselves.
-    withProcesses('end-to-end', mode, 3, 1),
-    withProcesses('machines', mode, 1, 2),
-  ]
-}
-
-/** The long tests of quick files. */
-function longTestProjects(): TestProjectInlineConfiguration[] {
-  return quickProjects().map(({ test, ...project }, at) => {
-    const include = test?.include?.filter((file) => readFileSync(join(root, file), 'utf8').includes(LONG_TEST)) ?? []
-    const only = { name: `long-tests-${at}`, include, testNamePattern: new RegExp(LONG_TEST, 'u') }
-    return { ...project, test: { ...test, ...only, maxWorkers: availableParallelism(), testTimeout: 300_000 } }
-  })
-}
-
-function projectsOf(mode: string): TestProjectInlineConfiguration[] {
-  if (mode === 'quick') return quickProjects()
-  return mode === 'long' ? [...allProjects(mode), ...longTestProjects()] : allProjects(mode)
-}
-
-export default defineConfig(({ mode }) => ({
-  test: {
-    sequence: { sequencer: LongestFirst },
-    ...(mode === 'quick' && { testNamePattern: new RegExp(`^(?!.*${LONG_TEST})`, 'su') }),
-    coverage: { provider: 'v8', include: ['packages/*/src/**'] },
-    projects: projectsOf(mode),
-  },
-}))

@@ -19,7 +19,7 @@ async function run(name: string, cwd = REPOSITORY, variables: Record<string, str
 }
 
 describe('examples', () => {
-  it('each example has a test here, or in test/end-to-end/installation/library.test.ts', () => {
+  it('each example has a test here, or in test/end-to-end/installation/library.full.test.ts', () => {
     const files = readdirSync(EXAMPLES).filter((name) => name.endsWith('.ts'))
     expect(files.toSorted()).toEqual(['client.ts', 'consensus.ts', 'embed-peer.ts', 'key-value.ts'])
   })

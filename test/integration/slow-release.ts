@@ -1,6 +1,6 @@
 /**
- * A process for `release.test.ts`, because it moves the clock. It runs one release on disks so slow that a pass takes
- * an hour, and prints a `SlowRelease`.
+ * A process for `release.long.test.ts`, because it moves the clock. It runs one release on disks so slow that a pass
+ * takes an hour, and prints a `SlowRelease`.
  */
 import { type Logger, silentLogger } from '@pinset/interface'
 import { CID } from 'multiformats/cid'

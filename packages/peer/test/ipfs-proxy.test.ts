@@ -1,6 +1,6 @@
 /**
- * The IPFS proxy in front of an IPFS node that misbehaves, and with hostile clients. `test/end-to-end/clients.test.ts`
- * has the commands of Kubo.
+ * The IPFS proxy in front of an IPFS node that misbehaves, and with hostile clients.
+ * `test/end-to-end/ipfs-proxy.long.test.ts` has the commands of Kubo.
  */
 import { createIpfsProxy } from '@pinset/api'
 import { DEFAULT_PIN_OPTIONS, silentLogger } from '@pinset/interface'

@@ -38,7 +38,7 @@ describe('movePinsAway', () => {
     const departures = { checkRemoval: async () => undefined }
     const listFailedPins = (): Readable => Readable.from([])
     const components = { consensus, departures, listFailedPins, reports: withReports({ consensus, rpc }).reports, rpc }
-    for await (const left of movePinsAway(components, leaving.peerId, {})) progress.push(left)
+    for await (const left of movePinsAway(components, leaving.peerId, { pauseMs: 5 })) progress.push(left)
     return progress.map(({ checkedBytes: _checked, queuedBytes: _queued, ...counts }) => counts)
   }
 

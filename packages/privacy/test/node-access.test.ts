@@ -109,7 +109,7 @@ describe('NodeAccess', () => {
     expect(await findParent()).toBe(cid.toString())
   })
 
-  it('gives the node exactly the public pins in the end, also if more changes wait than it keeps @long', async () => {
+  it('gives the node exactly the public pins in the end, also if more changes wait than it keeps', async () => {
     const step = fc.record({
       name: fc.constantFrom('a', 'b', 'c', 'd'),
       visibility: fc.constantFrom('public', 'public', 'private', null),

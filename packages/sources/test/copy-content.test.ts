@@ -85,7 +85,7 @@ describe('copyContent for a sharded pin', () => {
     expect(expectedBytes).toBeLessThan(10_000)
   })
 
-  it('keeps the upload alive while the source is silent @long', { timeout: 60_000 }, async () => {
+  it('keeps the upload alive while the source is silent', { timeout: 60_000 }, async () => {
     expect((await copy([pin], 2)).failures.size).toBe(0)
   })
 })

@@ -64,7 +64,7 @@ describe('NameResolver', () => {
     await expect(names.resolve(path)).rejects.toMatchObject({ code: 'ERR_NOT_FOUND' })
   })
 
-  it('does not wait long for a silent server when it has a record @long', async () => {
+  it('does not wait long for a silent server when it has a record', async () => {
     const routing = [await startServer(() => {}), await serve(await key.sign(ROOT, 1))]
     expect((await new NameResolver({ routing }).resolve(path, { signal: AbortSignal.timeout(15_000) })).path).toBe(ROOT)
   })

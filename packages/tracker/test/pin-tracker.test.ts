@@ -1,6 +1,5 @@
 import { NoSpaceError, type OwnCollections, type Pin, silentLogger } from '@pinset/interface'
 import { toPlacement } from '@pinset/model'
-import * as fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 
 import { KUBO_POLICY } from '../../ipfs-connector/src/kubo/kubo-connector.ts'
@@ -376,44 +375,6 @@ describe('PinTracker', () => {
       expect(ipfs.pinned.size).toBe(1)
     })
   })
-
-  it('the IPFS node has exactly the pins of the pinset after any changes, failures, snapshots and restarts @long', async () => {
-    const step = fc.record({
-      what: fc.constantFrom('put', 'put', 'put', 'remove', 'snapshot', 'break', 'restart', 'wait'),
-      name: fc.nat(30),
-    })
-    for (let name = 0; name < 15; name++) ipfs.local.add(cidOf(`${name}`).toString())
-    await startTracker()
-    await fc.assert(
-      fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 60 }), async (steps) => {
-        for (const { what, name } of steps) {
-          const pin = pinOf(`${name}`)
-          if (what === 'put') {
-            await consensus.put(pin)
-          } else if (what === 'remove') {
-            await consensus.logUnpin(pin.cid)
-          } else if (what === 'snapshot') {
-            await consensus.asSnapshot(() => consensus.put(pin))
-          } else if (what === 'break') {
-            ipfs.failing.add(pin.cid.toString())
-          } else if (what === 'wait') {
-            await new Promise(setImmediate)
-          } else {
-            await stopTracker()
-            await startTracker()
-          }
-        }
-        await eventually(async () => {
-          const wanted = await consensus.allPins()
-          expect([...ipfs.pinned.keys()].toSorted()).toEqual(wanted.map(({ cid }) => cid.toString()).toSorted())
-          expect((await tracker.counts(wanted.length)).byStatus).toEqual(
-            wanted.length === 0 ? {} : { pinned: wanted.length },
-          )
-        })
-      }),
-      { numRuns: 30, endOnFailure: true },
-    )
-  }, 60_000)
 
   it('stop() while the pinset is being read is not reported as a failure', async () => {
     ipfs.immediate = false

@@ -61,7 +61,7 @@ export const catchers: readonly Catcher[] = [
     '/expiry',
     '/codec/',
   ]),
-  suite('peer-scenarios', ['raft', 'storage', 'replica', 'consensus'], 'scenarios', ['/peer/peers.test']),
+  suite('peer-scenarios', ['raft', 'storage', 'replica', 'consensus'], 'scenarios', ['/peer/peers.long.test']),
   suite('storage', ['storage'], 'storage', [
     '/log/',
     '/state/',

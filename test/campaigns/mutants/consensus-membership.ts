@@ -5,7 +5,7 @@ import type { Mutant, NamedTest } from './mutant.ts'
 const replica = 'packages/replica/src'
 const model = { file: 'packages/replica/test/membership/vouchers.test.ts' }
 const introductions = { file: 'packages/replica/test/membership/cluster-members.test.ts', name: 'an introduction' }
-const scenario = (name: string): NamedTest => ({ file: 'test/simulation/scenarios/peer/peers.test.ts', name })
+const scenario = (name: string): NamedTest => ({ file: 'test/simulation/scenarios/peer/peers.long.test.ts', name })
 
 export const consensusMembershipMutants: readonly Mutant[] = [
   {

@@ -3,11 +3,11 @@ import type { Mutant } from './mutant.ts'
 
 const node = 'packages/ipfs-node/src'
 const connector = 'packages/ipfs-connector/src'
-const builtIn = 'packages/ipfs-connector/test/conformance/built-in.test.ts'
+const builtIn = 'packages/ipfs-connector/test/conformance/built-in.long.test.ts'
 const kubo = 'packages/ipfs-connector/test/conformance/kubo.long.test.ts'
 const leases = { file: 'packages/ipfs-node/test/leases.test.ts' }
 const wantedRoots = 'packages/tracker/src/workers/wanted-roots.ts'
-const collections = 'packages/tracker/test/collections.test.ts'
+const collections = 'packages/tracker/test/collections.long.test.ts'
 const packReads = 'packages/ipfs-node/test/pack-reads.long.test.ts'
 const soundCopies = 'test/integration/sound-copies.long.test.ts'
 const faults = { file: 'packages/ipfs-node/test/store-faults.test.ts' }

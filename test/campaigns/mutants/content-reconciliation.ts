@@ -3,10 +3,10 @@ import type { Mutant } from './mutant.ts'
 
 const node = 'packages/ipfs-node/src'
 const connector = 'packages/ipfs-connector/src'
-const builtIn = 'packages/ipfs-connector/test/conformance/built-in.test.ts'
+const builtIn = 'packages/ipfs-connector/test/conformance/built-in.long.test.ts'
 const kubo = 'packages/ipfs-connector/test/conformance/kubo.long.test.ts'
 const tracker = { file: 'packages/tracker/test/pin-tracker.test.ts' }
-const steadyUse = (name: string) => ({ file: 'packages/tracker/test/steady-use.test.ts', name })
+const steadyUse = (name: string) => ({ file: 'packages/tracker/test/steady-use.long.test.ts', name })
 const reconciliation = { file: 'packages/tracker/test/reconciliation.test.ts' }
 
 export const reconciliationMutants: readonly Mutant[] = [

@@ -2,7 +2,7 @@
 import type { Mutant } from './mutant.ts'
 
 const departures = { file: 'packages/placement/test/departures.test.ts' }
-const handOver = { file: 'packages/tracker/test/hand-over.test.ts' }
+const handOver = { file: 'packages/tracker/test/hand-over.long.test.ts' }
 const oldVersions = { file: 'packages/catalog/test/old-versions.test.ts' }
 const removal = { file: 'packages/placement/test/move-pins-away.test.ts' }
 

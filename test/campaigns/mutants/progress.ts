@@ -262,7 +262,7 @@ export const progressMutants: readonly Mutant[] = [
     find: " || (obstacle !== undefined && obstacle.kind !== 'behind')",
     replace: '',
     harm: 'A voter with a hanging disk is never replaced.',
-    test: { file: 'test/simulation/scenarios/peer/peers.test.ts', name: 'hanging-disk' },
+    test: { file: 'test/simulation/scenarios/peer/peers.long.test.ts', name: 'hanging-disk' },
   },
   {
     id: 'progress-failed-snapshot-is-only-logged',

@@ -198,7 +198,7 @@ export const raftElectionMutants: readonly Mutant[] = [
     replace:
       'if (hasEarlyTurn(core)) campaign(core, false)\n  else if (!isPassive && !isWriting && mayCampaign(core)) preCampaign(core)',
     harm: 'One closed connection raises the term, and so deposes a working leader.',
-    test: { file: 'test/simulation/simulator/raft/calm.test.ts', name: 'flapping' },
+    test: { file: 'test/simulation/simulator/raft/calm.long.test.ts', name: 'flapping' },
   },
   {
     id: 'r-early-campaigns-at-the-same-time',

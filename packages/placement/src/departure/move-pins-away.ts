@@ -73,6 +73,11 @@ interface MovePinsAwayComponents {
   readonly departures: Pick<DepartureCheck, 'checkRemoval'>
 }
 
+interface MovePinsAwayOptions extends AbortOptions {
+  /** The pause between two checks of the progress. */
+  readonly pauseMs?: number
+}
+
 /**
  * Yields the progress, and ends when the peer can be removed without a loss of content.
  *
@@ -84,7 +89,7 @@ interface MovePinsAwayComponents {
 export async function* movePinsAway(
   components: MovePinsAwayComponents,
   peerId: PeerId,
-  { signal }: AbortOptions,
+  { signal, pauseMs = PAUSE_MS }: MovePinsAwayOptions,
 ): AsyncGenerator<RemovalProgress, void> {
   const { consensus, departures, reports, rpc } = components
   const member = consensus.peers().membership.members.find((each) => each.peerId === peerId)
@@ -98,7 +103,7 @@ export async function* movePinsAway(
   await progress.measure({ signal })
 
   const running = new RemovalCheck(components, peerId, { isDead: false })
-  for (; ; await sleep(PAUSE_MS, undefined, { signal })) {
+  for (; ; await sleep(pauseMs, undefined, { signal })) {
     await consensus.waitForSync({ signal })
     const { response } = await reports.ask(member, { signal })
     failures = response === null ? failures + 1 : 0
@@ -155,7 +160,7 @@ export async function* movePinsAway(
   const dead = new RemovalCheck(components, peerId, { isDead: true })
   while ((await dead.advance(signal)) !== 'safe') {
     yield { pins: 0, copies: 0, ...(await progress.measure({ signal })) }
-    await sleep(PAUSE_MS, undefined, { signal })
+    await sleep(pauseMs, undefined, { signal })
   }
 
   for (let surveys = 1; !(await checkCopies(components, member, signal)); surveys++) {
@@ -165,7 +170,7 @@ export async function* movePinsAway(
       )
     }
     yield { pins: 0, copies: 0, ...(await progress.measure({ signal })) }
-    await sleep(PAUSE_MS, undefined, { signal })
+    await sleep(pauseMs, undefined, { signal })
   }
 }
 

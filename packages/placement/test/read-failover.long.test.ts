@@ -53,7 +53,7 @@ describe('a path past a Kubo', () => {
   })
 })
 
-describe('a late read @long', { timeout: 20_000 }, () => {
+describe('a late read', { timeout: 20_000 }, () => {
   it('goes on elsewhere although the node lacks a later block', async () => {
     const content = await createContent()
     const frames = Buffer.concat(await Array.fromAsync(content.blocks([FIRST, SECOND])))

@@ -258,7 +258,7 @@ describe('PinTracker: hand-over', () => {
     expect(ipfs.pinned.size).toBe(0)
   })
 
-  it('asks for many pins at once, never for pins that it does not have, and does not delay other work @long', async () => {
+  it('asks for many pins at once, never for pins that it does not have, and does not delay other work', async () => {
     const texts = Array.from({ length: 600 }, (_, n) => `p ${n}`)
     await consensus.putAll(texts.map((text) => held(`other ${text}`, BOB, CAROL)))
     await becomes(pinOf('other p 599'), 'remote')
@@ -332,7 +332,7 @@ class LaggingPeer {
   }
 }
 
-it('a pin always has its minimum of copies, whatever moves and whoever lags behind @long', async () => {
+it('a pin always has its minimum of copies, whatever moves and whoever lags behind', async () => {
   const everybody = [SELF, BOB, CAROL, DAVE]
   const step = fc.oneof(
     fc.record({ move: fc.shuffledSubarray(everybody, { minLength: 2, maxLength: 3 }) }),
