@@ -12,7 +12,7 @@
 import { execFileSync } from 'node:child_process'
 import { parseArgs } from 'node:util'
 
-import { PINSET, TestCluster } from '../test/support/processes/harness.ts'
+import { PINSET, SpawnedCluster } from '../test/support/processes/spawned-cluster.ts'
 import { findBaseline } from './support/baseline.ts'
 import { printTable } from './support/script.ts'
 import { cpuSecondsOfProcess } from './support/usage.ts'
@@ -28,7 +28,7 @@ const programs = new Map(values.baseline.map((name) => [name, findBaseline(name)
 await using stack = new AsyncDisposableStack()
 const rows = [{ title: 'Node.js alone', args: ['--eval', ''], cpuSeconds: 0 }]
 for (const [title, program] of programs) {
-  const cluster = stack.use(new TestCluster())
+  const cluster = stack.use(new SpawnedCluster())
   cluster.program = program
   rows.push({ title, args: [program, ...words, '--data', (await cluster.add()).directory], cpuSeconds: 0 })
 }

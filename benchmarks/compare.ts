@@ -18,7 +18,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 
-import { PINSET, TestCluster, type TestPeer } from '../test/support/processes/harness.ts'
+import { PINSET, SpawnedCluster, type SpawnedPeer } from '../test/support/processes/spawned-cluster.ts'
 import { findBaseline } from './support/baseline.ts'
 import { count, figureText, median, spreadText } from './support/comparison.ts'
 import { LoadProcess } from './support/load-process.ts'
@@ -70,11 +70,11 @@ type SideName = keyof typeof programs
 
 interface Side {
   readonly name: SideName
-  readonly cluster: TestCluster
+  readonly cluster: SpawnedCluster
   readonly load: PinLoad
   readonly pids: readonly number[]
   /** The leader at the start. It gets the commands. */
-  readonly peer: TestPeer
+  readonly peer: SpawnedPeer
   /** The CID of the last `add`. */
   added: string
 }
@@ -146,7 +146,7 @@ try {
     say(`round ${round + 1} of ${rounds}`)
     await using stack = new AsyncDisposableStack()
     const generator = stack.adopt(new LoadProcess('generator.ts'), (load) => load.stop())
-    const clusters = { ours: stack.use(new TestCluster()), theirs: stack.use(new TestCluster()) }
+    const clusters = { ours: stack.use(new SpawnedCluster()), theirs: stack.use(new SpawnedCluster()) }
     if ((await Promise.race([measureRound(round, clusters, generator), interrupted])) === undefined) continue
     await stack.disposeAsync()
     rmSync(directory, { recursive: true, force: true })
@@ -159,7 +159,7 @@ printResults()
 
 async function measureRound(
   round: number,
-  clusters: Readonly<Record<SideName, TestCluster>>,
+  clusters: Readonly<Record<SideName, SpawnedCluster>>,
   generator: LoadProcess,
 ): Promise<void> {
   const sides = await Promise.all([
@@ -181,7 +181,7 @@ async function measureRound(
   }
 }
 
-async function start(name: SideName, cluster: TestCluster, generator: LoadProcess): Promise<Side> {
+async function start(name: SideName, cluster: SpawnedCluster, generator: LoadProcess): Promise<Side> {
   cluster.program = programs[name]
   while (cluster.peers.length < 3) await cluster.add()
   await cluster.allVoters(3)

@@ -15,8 +15,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
-import { inlineCidOf, ipfsNodeOf, TestCluster } from '../test/support/processes/harness.ts'
 import { delaySyncs, HANGING_MS } from '../test/support/processes/slow-syncs.ts'
+import { inlineCidOf, ipfsNodeOf, SpawnedCluster } from '../test/support/processes/spawned-cluster.ts'
 import { alternate, count, record } from './support/comparison.ts'
 import { EtcdCluster } from './support/etcd.ts'
 import { measureEtcdReturn, measurePinsetReturn } from './support/slow-return.ts'
@@ -47,7 +47,7 @@ record({
   ...(await alternate(runs, (side) => (side === 'ours' ? measurePinsetReturn() : measureEtcdReturn()))),
 })
 
-await using pinset = await TestCluster.of(3)
+await using pinset = await SpawnedCluster.of(3)
 await using etcd = await EtcdCluster.start()
 let nextKey = 0
 

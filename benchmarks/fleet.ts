@@ -17,7 +17,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
-import { TestCluster, type TestPeer, until } from '../test/support/processes/harness.ts'
+import { SpawnedCluster, type SpawnedPeer, until } from '../test/support/processes/spawned-cluster.ts'
 import { at } from './support/callers.ts'
 import { cpuSeconds, LoadProcess, type Measured } from './support/load-process.ts'
 import { say } from './support/watched-cluster.ts'
@@ -53,14 +53,14 @@ say(`load of the machine before: ${loadavg()[0]?.toFixed(1)}\n`)
 for (const size of sizes) {
   // A new cluster each time, so that no size has the pins of another.
   await using own = new AsyncDisposableStack()
-  const cluster = resources.use(own).use(new TestCluster())
+  const cluster = resources.use(own).use(new SpawnedCluster())
   await form(cluster, size)
   await checkContent(cluster)
   await measureLeader(await cluster.leader())
 }
 say('\nMedians of all rounds. CPU µs: CPU time of the leader for one pin over HTTP, without its IPFS node.\n')
 
-async function form(cluster: TestCluster, size: number): Promise<void> {
+async function form(cluster: SpawnedCluster, size: number): Promise<void> {
   while (cluster.peers.length < size) await cluster.add(undefined, (peer) => configure(peer, cluster.peers.length))
   const voters = Math.min(size, MAX_VOTERS)
   const isFormed = async (): Promise<boolean> => {
@@ -73,7 +73,7 @@ async function form(cluster: TestCluster, size: number): Promise<void> {
 }
 
 /** No node has the content of the measured pins, so the pin tracker tries only one at a time. */
-function configure({ directory }: TestPeer, number: number): void {
+function configure({ directory }: SpawnedPeer, number: number): void {
   const path = join(directory, 'config.json')
   const config = JSON.parse(readFileSync(path, 'utf8')) as { readonly ipfs?: object }
   const ipfs = { ...config.ipfs, concurrentPins: 1 }
@@ -81,7 +81,7 @@ function configure({ directory }: TestPeer, number: number): void {
 }
 
 /** Each peer must have the bytes in its own packs. A read through its API could get them from another peer. */
-async function checkContent(cluster: TestCluster): Promise<void> {
+async function checkContent(cluster: SpawnedCluster): Promise<void> {
   const bytes = randomBytes(100_000)
   const path = cluster.directoryOf('file')
   writeFileSync(path, bytes)
@@ -94,7 +94,7 @@ async function checkContent(cluster: TestCluster): Promise<void> {
   say(`  a file with ${copies} allocated copies is on the disks of all peers\n`)
 }
 
-async function measureLeader({ runFile: { api, pid } }: TestPeer): Promise<void> {
+async function measureLeader({ runFile: { api, pid } }: SpawnedPeer): Promise<void> {
   const work = { kind: 'pin', port: Number(new URL(api).port) } as const
   const measure = async (callers: number): Promise<Measured> => {
     const requests = MOST_PER_SECOND * seconds

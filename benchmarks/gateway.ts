@@ -20,7 +20,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
 import { TestKubo } from '../test/support/kubo/test-kubo.ts'
-import { ipfsNodeOf, TestCluster, type TestPeer, until } from '../test/support/processes/harness.ts'
+import { ipfsNodeOf, SpawnedCluster, type SpawnedPeer, until } from '../test/support/processes/spawned-cluster.ts'
 import { alternate, figureText, median, record, type Runs } from './support/comparison.ts'
 import { HttpConnection } from './support/connections.ts'
 import { download } from './support/http-content.ts'
@@ -66,7 +66,7 @@ const signal = AbortSignal.any([interrupt.signal, AbortSignal.timeout(20 * 60_00
 const directory = mkdtempSync(join(tmpdir(), 'pinset-bench-'))
 process.env['XDG_CACHE_HOME'] = join(directory, 'cache')
 try {
-  await using cluster = await TestCluster.of(1)
+  await using cluster = await SpawnedCluster.of(1)
   await using kubo = await TestKubo.start()
   const peer = cluster.peer(1)
   const pids = [peer.runFile.pid, ipfsNodeOf(peer)]
@@ -107,7 +107,7 @@ try {
   rmSync(directory, { recursive: true, force: true })
 }
 
-async function add(peer: TestPeer, path: string): Promise<string> {
+async function add(peer: SpawnedPeer, path: string): Promise<string> {
   const cid = (await peer.must('add', '--quieter', '--wait', '--public', '--no-preserve', path)).trim()
   await until('the content is public', async () => {
     return (await fetch(`${peer.runFile.gateway}/ipfs/${cid}?format=raw`, { method: 'HEAD', signal })).ok

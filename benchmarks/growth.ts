@@ -15,7 +15,13 @@ import { readFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
-import { ipfsNodeOf, login, TestCluster, type TestPeer, until } from '../test/support/processes/harness.ts'
+import {
+  ipfsNodeOf,
+  login,
+  SpawnedCluster,
+  type SpawnedPeer,
+  until,
+} from '../test/support/processes/spawned-cluster.ts'
 import { count } from './support/comparison.ts'
 import { storeBlocks } from './support/http-content.ts'
 import { countPinned } from './support/pin-systems.ts'
@@ -44,7 +50,7 @@ const absent = count('--absent', values.absent ?? (values.quick ? '10' : '1100')
 const runs = count('--runs', values.runs ?? (values.quick ? '2' : '10'), 1000)
 const quietSeconds = values.quick ? 1 : 5
 
-const QUESTIONS: Readonly<Record<string, (peer: TestPeer) => Promise<unknown>>> = {
+const QUESTIONS: Readonly<Record<string, (peer: SpawnedPeer) => Promise<unknown>>> = {
   'Pinning Service, pinned': (peer) => read(peer, `${peer.runFile.pinningService}/pins?limit=10`),
   'Pinning Service, any status': (peer) =>
     read(peer, `${peer.runFile.pinningService}/pins?limit=10&status=queued,pinning,pinned,failed`),
@@ -71,7 +77,7 @@ for (const [side, program] of findPrograms(values.baseline)) {
 
 async function measure(stack: AsyncDisposableStack, program: string, pins: number): Promise<Map<string, number>> {
   say(`${pins} complete and ${absent} absent pins`)
-  const cluster = stack.use(new TestCluster())
+  const cluster = stack.use(new SpawnedCluster())
   cluster.program = program
   const peer = await cluster.add()
   await fill(peer, pins)
@@ -98,7 +104,7 @@ async function measure(stack: AsyncDisposableStack, program: string, pins: numbe
 }
 
 /** Each pin gets its own time, because a page of the Pinning Service never ends inside one millisecond. */
-async function fill(peer: TestPeer, pins: number): Promise<void> {
+async function fill(peer: SpawnedPeer, pins: number): Promise<void> {
   let createdMs = Date.UTC(2026)
   const pinAll = async (cids: readonly string[]): Promise<void> => {
     const lines = cids.map((cid, at) => `${JSON.stringify({ cid, timestamp: new Date(createdMs + at) })}\n`)
@@ -118,7 +124,7 @@ async function fill(peer: TestPeer, pins: number): Promise<void> {
   }
 }
 
-async function untilQuiet(peer: TestPeer, pins: number): Promise<void> {
+async function untilQuiet(peer: SpawnedPeer, pins: number): Promise<void> {
   await until('all pins with content are complete', async () => (await countPinned(peer)) === pins, WAIT)
 
   const isQuiet = async (): Promise<boolean> => {
@@ -129,18 +135,18 @@ async function untilQuiet(peer: TestPeer, pins: number): Promise<void> {
   await until('the peer is quiet', isQuiet, WAIT)
 }
 
-async function read(peer: TestPeer, url: string): Promise<string> {
+async function read(peer: SpawnedPeer, url: string): Promise<string> {
   const response = await fetch(url, { headers: login(peer) })
   const text = await response.text()
   if (!response.ok) throw new Error(`${url} has responded with ${response.status}: ${text}`)
   return text
 }
 
-function processesOf(peer: TestPeer): readonly number[] {
+function processesOf(peer: SpawnedPeer): readonly number[] {
   return [peer.runFile.pid, ipfsNodeOf(peer)]
 }
 
-function sumOf(peer: TestPeer, figureOf: (pid: number) => number): number {
+function sumOf(peer: SpawnedPeer, figureOf: (pid: number) => number): number {
   return processesOf(peer).reduce((sum, pid) => sum + figureOf(pid), 0)
 }
 

@@ -17,7 +17,7 @@ import { cpus, loadavg } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 
-import { cidOf, TestCluster, type TestPeer } from '../test/support/processes/harness.ts'
+import { cidOf, SpawnedCluster, type SpawnedPeer } from '../test/support/processes/spawned-cluster.ts'
 import { at } from './support/callers.ts'
 import { cidOfNumber } from './support/pins.ts'
 
@@ -44,7 +44,7 @@ function times(milliseconds: readonly number[]): string {
 }
 
 /** Resident memory of the process. */
-function memoryOf({ pid }: TestPeer): string {
+function memoryOf({ pid }: SpawnedPeer): string {
   const kilobytes = /VmRSS:\s+(\d+)/u.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]
   return `${Math.round(Number(kilobytes) / 1000)} MB`
 }
@@ -156,7 +156,7 @@ async function recordBatches(client: PinsetClient): Promise<void> {
   )
 }
 
-const cluster = new TestCluster()
+const cluster = new SpawnedCluster()
 try {
   const peer = await cluster.add([], ({ directory }) => {
     // No node has the content, so the IPFS node should search for only one pin at a time.

@@ -14,7 +14,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
 import { MachineCluster } from '../test/end-to-end/machines/machines.ts'
-import { ipfsNodeOf, PINSET, type TestPeer } from '../test/support/processes/harness.ts'
+import { ipfsNodeOf, PINSET, type SpawnedPeer } from '../test/support/processes/spawned-cluster.ts'
 import { findBaseline } from './support/baseline.ts'
 import { count } from './support/comparison.ts'
 import { say, withCleanUp } from './support/script.ts'
@@ -47,7 +47,7 @@ await withCleanUp(async (stack) => {
   await Promise.all([...clusters].map(([name, { peers }]) => measure(name, peers)))
 })
 
-async function measure(name: string, peers: readonly TestPeer[]): Promise<void> {
+async function measure(name: string, peers: readonly SpawnedPeer[]): Promise<void> {
   const pids = peers.flatMap((peer) => [peer.runFile.pid, ipfsNodeOf(peer)])
   const read = () => ({
     cpuSeconds: pids.reduce((sum, pid) => sum + cpuSecondsOfProcess(pid), 0),
@@ -65,7 +65,7 @@ async function measure(name: string, peers: readonly TestPeer[]): Promise<void> 
 }
 
 /** To other machines. See proc_net(5). */
-function countSentPackets({ runFile }: TestPeer): number {
+function countSentPackets({ runFile }: SpawnedPeer): number {
   const lines = readFileSync(`/proc/${runFile.pid}/net/dev`, 'utf8').trim().split('\n').slice(2)
   const interfaces = lines.map((line) => line.trim().split(/[:\s]+/u)).filter(([name]) => name !== 'lo')
   return interfaces.reduce((sum, fields) => sum + Number(fields[10]), 0)

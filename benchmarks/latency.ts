@@ -19,7 +19,7 @@ import { parseArgs } from 'node:util'
 import { canMakeMachines } from '../test/end-to-end/machines/machines.ts'
 import { delayLine } from '../test/end-to-end/machines/slow-line.ts'
 import { UplinkLayout } from '../test/end-to-end/machines/uplink-layout.ts'
-import { cidOf, ipfsNodeOf, type TestPeer } from '../test/support/processes/harness.ts'
+import { cidOf, ipfsNodeOf, type SpawnedPeer } from '../test/support/processes/spawned-cluster.ts'
 import { count, select, spreadText } from './support/comparison.ts'
 import { startCluster } from './support/content-systems.ts'
 import { pinList } from './support/http-content.ts'
@@ -31,7 +31,7 @@ const ROUND_TRIP_MS = 300
 const PAUSE_MS = 3500
 
 /** @param cid - is new, and nobody has its content. */
-type Step = (peer: TestPeer, cid: string) => Promise<void>
+type Step = (peer: SpawnedPeer, cid: string) => Promise<void>
 
 interface Write {
   readonly title: string
@@ -42,7 +42,7 @@ interface Write {
 interface Column {
   readonly title: string
   /** Gets the requests. */
-  readonly peer: TestPeer
+  readonly peer: SpawnedPeer
   readonly measure: (send: () => Promise<void>) => Promise<number>
 }
 
@@ -148,7 +148,7 @@ async function startFarPeers(stack: AsyncDisposableStack, program: string): Prom
   ]
 }
 
-async function call(peer: TestPeer, method: string, path: string): Promise<void> {
+async function call(peer: SpawnedPeer, method: string, path: string): Promise<void> {
   const response = await peer.fetch(`/pins/${path}`, { method })
   const text = await response.text()
   if (!response.ok) throw new Error(`${peer.name} has refused ${method} /pins/${path}: ${text}`)

@@ -19,7 +19,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
-import { PINSET, TestCluster } from '../test/support/processes/harness.ts'
+import { PINSET, SpawnedCluster } from '../test/support/processes/spawned-cluster.ts'
 import { runCallers } from './support/callers.ts'
 import { alternate, count, figureText, record } from './support/comparison.ts'
 import { GrpcConnection } from './support/connections.ts'
@@ -99,7 +99,7 @@ async function measureRun({
 }
 
 async function startPinset(stack: AsyncDisposableStack): Promise<Side> {
-  const cluster = stack.use(await TestCluster.of(3))
+  const cluster = stack.use(await SpawnedCluster.of(3))
   const leader = await cluster.leader()
   const list = join(cluster.directory, 'pins.ndjson')
   await writeList(list, pins)

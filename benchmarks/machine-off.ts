@@ -17,7 +17,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
 import { canMakeMachines, MachineCluster } from '../test/end-to-end/machines/machines.ts'
-import { inlineCidOf, until } from '../test/support/processes/harness.ts'
+import { inlineCidOf, until } from '../test/support/processes/spawned-cluster.ts'
 import { count } from './support/comparison.ts'
 
 const { values } = parseArgs({

@@ -13,7 +13,7 @@ import { randomBytes } from 'node:crypto'
 import { parseArgs } from 'node:util'
 
 import { TestKubo } from '../test/support/kubo/test-kubo.ts'
-import { TestCluster } from '../test/support/processes/harness.ts'
+import { SpawnedCluster } from '../test/support/processes/spawned-cluster.ts'
 import { alternate, count, figureText, record } from './support/comparison.ts'
 import { inParallel } from './support/content-systems.ts'
 import { upload } from './support/http-content.ts'
@@ -46,7 +46,7 @@ const conditions = `${figureText(pins)} pins of 4 KiB, from one Kubo`
 record({ title: 'Move pins to three machines', other: 'Kubo', unit: 's', better: 'lower', conditions, ...results })
 
 async function moveToPinset(): Promise<number> {
-  await using cluster = await TestCluster.of(3)
+  await using cluster = await SpawnedCluster.of(3)
   const seconds = await measure('Pinset', () => cluster.peer(1).must('state', 'import', url, '--wait'))
   for (const peer of cluster.peers) {
     if ((await countPinned(peer)) !== cids.length) throw new Error(`${peer.name} lacks pins`)

@@ -29,7 +29,7 @@ import { canMakeMachines } from '../test/end-to-end/machines/machines.ts'
 import { bytesWhenQuiet, delayLine, limitUplink, uplinkOf } from '../test/end-to-end/machines/slow-line.ts'
 import { UplinkLayout } from '../test/end-to-end/machines/uplink-layout.ts'
 import { BINARY, hasKubo } from '../test/support/kubo/test-kubo.ts'
-import { type TestPeer, until } from '../test/support/processes/harness.ts'
+import { type SpawnedPeer, until } from '../test/support/processes/spawned-cluster.ts'
 import { count, median, spreadText, takeTurns } from './support/comparison.ts'
 import { inParallel } from './support/content-systems.ts'
 import { pinList } from './support/http-content.ts'
@@ -66,7 +66,7 @@ interface System {
    * @returns its CID.
    */
   store(path: string): Promise<string>
-  copy(cids: readonly string[], peers: readonly TestPeer[]): Promise<unknown>
+  copy(cids: readonly string[], peers: readonly SpawnedPeer[]): Promise<unknown>
   /** The URL on `nas` that stores a file without a pin. */
   readonly addUrl: string
   /** Resolves when all machines have pinned the CIDs. */
@@ -194,7 +194,7 @@ function layoutToSystem(layout: UplinkLayout): System {
  *
  * @returns its CID.
  */
-async function upload({ host }: TestPeer, url: string, size: number): Promise<string> {
+async function upload({ host }: SpawnedPeer, url: string, size: number): Promise<string> {
   const content = randomBytes(size / 2).toString('hex')
   const body = `--part\r\nContent-Disposition: form-data; name="file"; filename="file"\r\n\r\n${content}\r\n--part--\r\n`
   const headers = { 'content-type': 'multipart/form-data; boundary=part' }
@@ -206,14 +206,14 @@ async function upload({ host }: TestPeer, url: string, size: number): Promise<st
 
 /** The Kubos are connected to each other directly. They end with their machines. */
 async function startKubos({ nas, server, office }: UplinkLayout): Promise<System> {
-  const call = async (peer: TestPeer, command: string): Promise<string> => {
+  const call = async (peer: SpawnedPeer, command: string): Promise<string> => {
     const init = { method: 'POST', timeoutMs: 600_000 }
     const response = await peer.host.fetch(`${KUBO_API}/${command}`, init)
     if (!response.ok) throw new Error(`${command}: ${await response.text()}`)
     return await response.text()
   }
   const env = { ...process.env, IPFS_PATH: '.plain-kubo', IPFS_TELEMETRY: 'off' }
-  const spawn = (peer: TestPeer, ...args: string[]): Readable =>
+  const spawn = (peer: SpawnedPeer, ...args: string[]): Readable =>
     peer.host.spawn(BINARY, args, { env, stdio: ['ignore', 'pipe', 'ignore'] }).stdout as Readable
   const addresses = JSON.stringify({ API: '/ip4/127.0.0.1/tcp/5101', Swarm: ['/ip4/0.0.0.0/tcp/4101'] })
   for (const peer of [server, office, nas]) {
@@ -237,7 +237,7 @@ async function startKubos({ nas, server, office }: UplinkLayout): Promise<System
     addUrl: `${KUBO_API}/add?pin=false&cid-version=1`,
     pinEverywhere(cids) {
       const callers = count('--callers', values.callers, 1000)
-      const pinAll = (peer: TestPeer): Promise<void> =>
+      const pinAll = (peer: SpawnedPeer): Promise<void> =>
         inParallel(cids, callers, (cid) => call(peer, `pin/add?arg=${cid}`))
       return Promise.all([nas, server, office].map(pinAll))
     },

@@ -15,7 +15,7 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 
-import { PINSET, TestCluster, until } from '../test/support/processes/harness.ts'
+import { PINSET, SpawnedCluster, until } from '../test/support/processes/spawned-cluster.ts'
 import { writeList } from './support/pin-list.ts'
 import { cidOfNumber } from './support/pins.ts'
 import { cpuSecondsOf, memoryText, runCommand } from './support/usage.ts'
@@ -30,7 +30,7 @@ const { values } = parseArgs({
 })
 const pins = Number(values.pins)
 
-await using cluster = new TestCluster()
+await using cluster = new SpawnedCluster()
 cluster.program = values.program
 const peer = await cluster.add()
 const list = join(cluster.directory, 'pins.ndjson')

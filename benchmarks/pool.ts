@@ -30,7 +30,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs, promisify } from 'node:util'
 
 import { packFiles } from '../test/support/pack-files.ts'
-import { TestCluster, type TestPeer, until } from '../test/support/processes/harness.ts'
+import { SpawnedCluster, type SpawnedPeer, until } from '../test/support/processes/spawned-cluster.ts'
 import { count, median } from './support/comparison.ts'
 import { printTable, say, withCleanUp } from './support/script.ts'
 import { type Bytes, type StepCost, StepMeter } from './support/step-meter.ts'
@@ -52,11 +52,11 @@ const MAX_STORED_RATIO = 1.05
 const MAX_CONTROL_SHARE = 0.01
 
 interface Bench {
-  readonly cluster: TestCluster
+  readonly cluster: SpawnedCluster
   readonly meter: StepMeter
   readonly folder: string
   /** The storage limit of each running member. */
-  readonly limits: Map<TestPeer, number>
+  readonly limits: Map<SpawnedPeer, number>
   idleBytesPerSecond: number
   /** Of all copies of the files. */
   wantedBytes: number
@@ -85,7 +85,7 @@ await withCleanUp(async (stack, directory) => {
   const folder = join(directory, 'data')
   const meter = new StepMeter(directory, folder)
   const bench: Bench = {
-    cluster: stack.use(new TestCluster()),
+    cluster: stack.use(new SpawnedCluster()),
     meter,
     folder,
     limits: new Map(),
@@ -162,7 +162,7 @@ async function addVersion(bench: Bench, title: string, written: readonly number[
 }
 
 /** The time includes `cluster.repinAfter`. */
-async function killPeer(bench: Bench, victim: TestPeer, root: string): Promise<void> {
+async function killPeer(bench: Bench, victim: SpawnedPeer, root: string): Promise<void> {
   const asked = bench.cluster.peer(1)
   const lostBytes = storedBytesOf(victim)
   const hasCopies = async (): Promise<boolean> =>
@@ -180,7 +180,7 @@ async function killPeer(bench: Bench, victim: TestPeer, root: string): Promise<v
   await finishStep(bench, 'peers rm, dead', removal, { read: 0, sent: 0 })
 }
 
-async function removePeer(bench: Bench, leaving: TestPeer): Promise<void> {
+async function removePeer(bench: Bench, leaving: SpawnedPeer): Promise<void> {
   const least = leastToMove(storedBytesOf(leaving))
 
   bench.limits.delete(leaving)
@@ -228,13 +228,13 @@ function leastToMove(bytes: number): Bytes {
 }
 
 /** A step lasts until no member has work left. */
-function measure(bench: Bench, work: () => Promise<unknown>, leaving?: readonly TestPeer[]): Promise<StepCost> {
+function measure(bench: Bench, work: () => Promise<unknown>, leaving?: readonly SpawnedPeer[]): Promise<StepCost> {
   const [asked = bench.cluster.peer(1), ...others] = bench.limits.keys()
   return bench.meter.measure([asked, ...others], () => work().then(() => untilFinished([asked, ...others])), leaving)
 }
 
 /** Looks twice, because a member may learn of its work a moment later. */
-async function untilFinished(peers: readonly TestPeer[]): Promise<void> {
+async function untilFinished(peers: readonly SpawnedPeer[]): Promise<void> {
   let quietLooks = 0
   const isFinished = async (): Promise<boolean> => {
     const infos = await Promise.all(peers.map(({ client }) => client.id()))
@@ -275,7 +275,7 @@ async function finishStep(bench: Bench, title: string, cost: StepCost, least: By
   say(`${row.join('  ')}; MB on each disk: ${stored.join(' ')}`)
 }
 
-async function destroy(peer: TestPeer): Promise<void> {
+async function destroy(peer: SpawnedPeer): Promise<void> {
   await peer.kill()
   await rm(peer.directory, { recursive: true })
 }
@@ -287,7 +287,7 @@ async function writeRandomFile(folder: string, number: number): Promise<void> {
   await writeFile(join(parent, `file-${number}`), randomBytes(fileBytes))
 }
 
-function storedBytesOf(...peers: readonly TestPeer[]): number {
+function storedBytesOf(...peers: readonly SpawnedPeer[]): number {
   const packs = peers.flatMap(({ directory }) => packFiles(join(directory, 'ipfs')))
   return sum(packs.map((file) => statSync(file, { throwIfNoEntry: false })?.size ?? 0))
 }

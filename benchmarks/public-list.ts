@@ -18,7 +18,7 @@ import { pipeline } from 'node:stream'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
-import { inlineCidOf, TestCluster, type TestPeer, until } from '../test/support/processes/harness.ts'
+import { inlineCidOf, SpawnedCluster, type SpawnedPeer, until } from '../test/support/processes/spawned-cluster.ts'
 import { addText, publishList, startVolunteer } from '../test/support/processes/volunteers.ts'
 import { count, figureText, spreadText } from './support/comparison.ts'
 import { LoadProcess } from './support/load-process.ts'
@@ -45,7 +45,7 @@ if (part === undefined) throw new Error('name one of: change, rate, chain')
 await part()
 
 async function measureChange(): Promise<void> {
-  await using cluster = await TestCluster.of(1)
+  await using cluster = await SpawnedCluster.of(1)
   const member = cluster.peer(1)
   const file = join(cluster.directory, 'list')
   await writeList(file, pins, (n) => inlineCidOf(`${n}`.padEnd(32)))
@@ -99,12 +99,12 @@ async function measureRate(): Promise<void> {
   const ratios: number[] = []
   while (ratios.length < runs) {
     await using stack = new AsyncDisposableStack()
-    const start = async (): Promise<TestCluster> => stack.use(await TestCluster.of(3))
+    const start = async (): Promise<SpawnedCluster> => stack.use(await SpawnedCluster.of(3))
     const clusters = await Promise.all([start(), start()])
     const member = clusters[0].peer(1)
     const key = await publishList(member)
     await until('the list is published', () => hasRecord(member, key))
-    const measure = async (cluster: TestCluster): Promise<number> => {
+    const measure = async (cluster: SpawnedCluster): Promise<number> => {
       const generator = stack.adopt(new LoadProcess('generator.ts'), (each) => each.stop())
       return (await new PinLoad(pinsetSystem(cluster), generator).write('identity', load)).perSecond
     }
@@ -118,7 +118,7 @@ async function measureRate(): Promise<void> {
 
 async function measureChain(): Promise<void> {
   const everyMs = count('--every', values.every, 600) * 1000
-  await using cluster = await TestCluster.of(1)
+  await using cluster = await SpawnedCluster.of(1)
   const member = cluster.peer(1)
   const cids = [await addText(member, 'change 0')]
   const key = await publishList(member)
@@ -144,25 +144,25 @@ async function measureChain(): Promise<void> {
   say('each volunteer serves all changes after the cluster and the volunteers before it have stopped')
 }
 
-async function timed(title: string, peer: TestPeer, isReached: () => Promise<boolean>): Promise<void> {
+async function timed(title: string, peer: SpawnedPeer, isReached: () => Promise<boolean>): Promise<void> {
   const beginMs = performance.now()
   await until(title, isReached, PATIENCE)
   say(`${title} after ${figureText((performance.now() - beginMs) / 1000)} s; ${memoryText(peer)}`)
 }
 
-async function hasRecord({ runFile }: TestPeer, key: string): Promise<boolean> {
+async function hasRecord({ runFile }: SpawnedPeer, key: string): Promise<boolean> {
   return (await fetch(`${runFile.gateway}/routing/v1/ipns/${key}`)).ok
 }
 
-async function hasAllSizes({ runFile }: TestPeer): Promise<boolean> {
+async function hasAllSizes({ runFile }: SpawnedPeer): Promise<boolean> {
   const usages = await Array.fromAsync(createClient({ url: runFile.api }).usage('owner'))
   return usages.every(({ unknownSizes }) => unknownSizes === 0)
 }
 
-async function isPinned(peer: TestPeer, cid: string): Promise<boolean> {
+async function isPinned(peer: SpawnedPeer, cid: string): Promise<boolean> {
   return Object.values(await peer.statuses(cid)).includes('pinned')
 }
 
-function packBytes({ directory }: TestPeer): number {
+function packBytes({ directory }: SpawnedPeer): number {
   return globSync(join(directory, 'ipfs/blocks/**/*.car')).reduce((sum, path) => sum + statSync(path).size, 0)
 }

@@ -13,7 +13,13 @@ import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 
-import { ipfsNodeOf, login, TestCluster, type TestPeer, until } from '../test/support/processes/harness.ts'
+import {
+  ipfsNodeOf,
+  login,
+  SpawnedCluster,
+  type SpawnedPeer,
+  until,
+} from '../test/support/processes/spawned-cluster.ts'
 import { findBaseline } from './support/baseline.ts'
 import { count } from './support/comparison.ts'
 import { say, withCleanUp } from './support/script.ts'
@@ -38,14 +44,14 @@ const measure = { change: changeLine, peer: removePeer, shards: removeVersion }[
 if (measure === undefined) throw new Error('name one of: change, peer, shards')
 
 await withCleanUp(async (stack) => {
-  const cluster = stack.use(new TestCluster())
+  const cluster = stack.use(new SpawnedCluster())
   if (values.baseline !== undefined) cluster.program = findBaseline(values.baseline)
   for (let n = 0; n < 3; n += 1) await cluster.add()
   await cluster.allVoters(3)
   await measure(cluster)
 })
 
-async function changeLine(cluster: TestCluster): Promise<void> {
+async function changeLine(cluster: SpawnedCluster): Promise<void> {
   const peer = cluster.peer(1)
   const folder = cluster.directoryOf('data')
   mkdirSync(folder)
@@ -65,7 +71,7 @@ async function changeLine(cluster: TestCluster): Promise<void> {
   }
 }
 
-async function removePeer(cluster: TestCluster): Promise<void> {
+async function removePeer(cluster: SpawnedCluster): Promise<void> {
   for (let n = 0; n < FILES; n += 1) await upload(cluster.peer(1), '', 1)
 
   await measureSlowly(cluster, async (peer) => {
@@ -75,7 +81,7 @@ async function removePeer(cluster: TestCluster): Promise<void> {
   })
 }
 
-async function removeVersion(cluster: TestCluster): Promise<void> {
+async function removeVersion(cluster: SpawnedCluster): Promise<void> {
   const query = `name=data&replication=3&shard=true&shard-size=${1.5 * slowFileBytes}`
   for (const files of [2, FILES]) await upload(cluster.peer(1), query, files)
 
@@ -86,9 +92,9 @@ async function removeVersion(cluster: TestCluster): Promise<void> {
 }
 
 /** Restarts the peers with slow disks, and then runs the release. */
-async function measureSlowly(cluster: TestCluster, release: (peer: TestPeer) => Promise<void>): Promise<void> {
+async function measureSlowly(cluster: SpawnedCluster, release: (peer: SpawnedPeer) => Promise<void>): Promise<void> {
   const passBytes = FILES * slowFileBytes
-  const logOf = ({ name }: TestPeer): string => cluster.directoryOf(`${name}.reads`)
+  const logOf = ({ name }: SpawnedPeer): string => cluster.directoryOf(`${name}.reads`)
   for (const cid of await cluster.peer(1).pins()) {
     const statuses = async (): Promise<string[]> => Object.values(await cluster.peer(1).statuses(cid))
     await until('all copies are there', async () => (await statuses()).every((status) => status === 'pinned'))
@@ -133,7 +139,7 @@ function slowDiskOption(msPerByte: number, log: string): string {
   return `--import=data:text/javascript,${encodeURIComponent(code)}`
 }
 
-async function upload(peer: TestPeer, query: string, files: number): Promise<void> {
+async function upload(peer: SpawnedPeer, query: string, files: number): Promise<void> {
   const body = new FormData()
   for (let n = 0; n < files; n += 1) body.append('file', new Blob([randomBytes(slowFileBytes)]), `file-${n}`)
 
@@ -143,7 +149,7 @@ async function upload(peer: TestPeer, query: string, files: number): Promise<voi
   if (!response.ok) throw new Error(text)
 }
 
-async function untilOneVersion(peer: TestPeer): Promise<void> {
+async function untilOneVersion(peer: SpawnedPeer): Promise<void> {
   const limits = { timeoutMs: MAX_PASSES * passMs, pauseMs: 1000 }
   await until('the old version is gone', async () => (await peer.pins()).size === 1, limits)
 }

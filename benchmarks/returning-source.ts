@@ -15,7 +15,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
 import { hasKubo, TestKubo } from '../test/support/kubo/test-kubo.ts'
-import { cidOf, type TestPeer, until } from '../test/support/processes/harness.ts'
+import { cidOf, type SpawnedPeer, until } from '../test/support/processes/spawned-cluster.ts'
 import { count } from './support/comparison.ts'
 import { inParallel, startCluster } from './support/content-systems.ts'
 import { freePorts } from './support/free-ports.ts'
@@ -69,7 +69,7 @@ async function measure(stack: AsyncDisposableStack, program: string, others: num
   return await Promise.all([atOrigin, atMember].map((cid) => timeUntilPinned(leader, cid)))
 }
 
-async function timeUntilPinned(peer: TestPeer, cid: string): Promise<string> {
+async function timeUntilPinned(peer: SpawnedPeer, cid: string): Promise<string> {
   const beginMs = performance.now()
   const isPinned = async (): Promise<boolean> =>
     Object.values(await peer.statuses(cid)).filter((status) => status === 'pinned').length === 3

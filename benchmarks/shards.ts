@@ -17,7 +17,7 @@ import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 
 import { packFiles } from '../test/support/pack-files.ts'
-import { TestCluster, type TestPeer, until } from '../test/support/processes/harness.ts'
+import { SpawnedCluster, type SpawnedPeer, until } from '../test/support/processes/spawned-cluster.ts'
 import { count, median, spreadText, takeTurns } from './support/comparison.ts'
 import { pinsetSystem } from './support/pin-systems.ts'
 import { printTable, say, withCleanUp } from './support/script.ts'
@@ -40,7 +40,7 @@ const files = count('--files', values.files, 1_000_000)
 
 const results = await takeTurns(['whole', 'shards'], count('--runs', values.runs, 100), (side, run) =>
   withCleanUp(async (stack, directory) => {
-    const cluster = stack.use(new TestCluster())
+    const cluster = stack.use(new SpawnedCluster())
     await startPeers(cluster, side === 'shards' ? LIMITS : LIMITS.map((limit) => 2.5 * limit))
 
     const figures = await measure(cluster, writeFolder(directory))
@@ -57,7 +57,7 @@ printTable([
   }),
 ])
 
-async function startPeers(cluster: TestCluster, limits: readonly number[]): Promise<void> {
+async function startPeers(cluster: SpawnedCluster, limits: readonly number[]): Promise<void> {
   for (const limit of limits) {
     await cluster.add(undefined, (peer) => {
       const set = (...setting: string[]): unknown =>
@@ -81,7 +81,7 @@ function writeFolder(directory: string): string {
 }
 
 /** @returns one figure for each of `TITLES`. */
-async function measure(cluster: TestCluster, folder: string): Promise<readonly number[]> {
+async function measure(cluster: SpawnedCluster, folder: string): Promise<readonly number[]> {
   const smallest = cluster.peer(1)
   const pids = (await pinsetSystem(cluster).machines()).flatMap((machine) => machine.pids)
   await untilQuiet(pids, 10)
@@ -105,7 +105,7 @@ async function measure(cluster: TestCluster, folder: string): Promise<readonly n
 }
 
 /** @returns the seconds. Throws if a byte differs. */
-async function readFolder(peer: TestPeer, folder: string): Promise<number> {
+async function readFolder(peer: SpawnedPeer, folder: string): Promise<number> {
   const copy = `${folder}-copy`
   const { seconds } = await measureCost([], () => peer.must('get', 'data', '--output', copy))
 
@@ -114,7 +114,7 @@ async function readFolder(peer: TestPeer, folder: string): Promise<number> {
   return seconds
 }
 
-async function killPeer(cluster: TestCluster, victim: TestPeer, folder: string): Promise<void> {
+async function killPeer(cluster: SpawnedCluster, victim: SpawnedPeer, folder: string): Promise<void> {
   const survivor = cluster.peer(victim === cluster.peer(1) ? 2 : 1)
   const [root = ''] = await survivor.pins()
 

@@ -17,7 +17,7 @@ import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { parseArgs } from 'node:util'
 
-import { ipfsNodeOf, PINSET, type TestPeer, until } from '../test/support/processes/harness.ts'
+import { ipfsNodeOf, PINSET, type SpawnedPeer, until } from '../test/support/processes/spawned-cluster.ts'
 import { findBaseline } from './support/baseline.ts'
 import { count, median } from './support/comparison.ts'
 import { startCluster } from './support/content-systems.ts'
@@ -33,7 +33,7 @@ const ROUNDS_PER_COLLECTION = 25
 const FILE_BYTES = [1000, 30_000, 300_000, 4000, 3_000_000]
 
 /** What is measured for each peer, and the growth that still counts as flat. */
-const MEASURES: readonly (readonly [title: string, slack: number, (peer: TestPeer) => number])[] = [
+const MEASURES: readonly (readonly [title: string, slack: number, (peer: SpawnedPeer) => number])[] = [
   ['peer MiB', 8, (peer) => mebibytesOf([peer.runFile.pid], 'RssAnon')],
   ['node MiB', 8, (peer) => mebibytesOf([ipfsNodeOf(peer)], 'RssAnon')],
   ['peer descriptors', 8, (peer) => readdirSync(`/proc/${peer.runFile.pid}/fd`).length],
@@ -54,7 +54,7 @@ await withCleanUp(async (stack) => {
   const kept: string[] = []
   const beginMs = performance.now()
   for (let round = 0; samples.length < SAMPLES; round += 1) {
-    const [writer, reader] = [peers[round % 3], peers[(round + 1) % 3]] as [TestPeer, TestPeer]
+    const [writer, reader] = [peers[round % 3], peers[(round + 1) % 3]] as [SpawnedPeer, SpawnedPeer]
     await work(round, writer, reader, kept)
     while (samples.length < Math.min(SAMPLES, ((performance.now() - beginMs) / durationMs) * SAMPLES)) {
       const sample = MEASURES.map(([, , measure]) => peers.map(measure))
@@ -66,7 +66,7 @@ await withCleanUp(async (stack) => {
 })
 judge()
 
-async function work(round: number, writer: TestPeer, reader: TestPeer, kept: string[]): Promise<void> {
+async function work(round: number, writer: SpawnedPeer, reader: SpawnedPeer, kept: string[]): Promise<void> {
   const bytes = randomBytes(FILE_BYTES[round % FILE_BYTES.length] ?? 0)
   const cid = await upload(`${writer.runFile.api}/add`, new Blob([bytes]))
   const isPinned = async (): Promise<boolean> =>
@@ -81,7 +81,7 @@ async function work(round: number, writer: TestPeer, reader: TestPeer, kept: str
   if (round % ROUNDS_PER_COLLECTION === 0) await call(writer, 'POST', '/ipfs/gc')
 }
 
-async function call(peer: TestPeer, method: string, path: string): Promise<void> {
+async function call(peer: SpawnedPeer, method: string, path: string): Promise<void> {
   const response = await peer.fetch(path, { method })
   const text = await response.text()
   if (!response.ok) throw new Error(`${method} ${path} has failed on ${peer.name}: ${text}`)

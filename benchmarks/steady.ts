@@ -16,7 +16,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
-import { TestCluster, until } from '../test/support/processes/harness.ts'
+import { SpawnedCluster, until } from '../test/support/processes/spawned-cluster.ts'
 import { findBaseline } from './support/baseline.ts'
 import { type Comparison, count, figureText, record, spreadText } from './support/comparison.ts'
 import { EtcdCluster } from './support/etcd.ts'
@@ -92,8 +92,8 @@ async function measureSystem(name: 'Pinset' | Other, measure: Measure): Promise<
   }
 }
 
-async function startPinset(stack: AsyncDisposableStack): Promise<TestCluster> {
-  const cluster = stack.use(new TestCluster())
+async function startPinset(stack: AsyncDisposableStack): Promise<SpawnedCluster> {
+  const cluster = stack.use(new SpawnedCluster())
   cluster.program = program ?? cluster.program
   while (cluster.peers.length < 3) await cluster.add()
   await cluster.allVoters(3)

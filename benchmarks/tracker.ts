@@ -17,7 +17,13 @@ import { parseArgs } from 'node:util'
 
 import { type CountedKubo, startCountedKubo } from '../test/support/kubo/counted-kubo.ts'
 import { TestKubo } from '../test/support/kubo/test-kubo.ts'
-import { cidOf, inlineCidOf, ipfsNodeOf, TestCluster, type TestPeer } from '../test/support/processes/harness.ts'
+import {
+  cidOf,
+  inlineCidOf,
+  ipfsNodeOf,
+  SpawnedCluster,
+  type SpawnedPeer,
+} from '../test/support/processes/spawned-cluster.ts'
 import { count, figureText, median, select, spreadText, takeTurns } from './support/comparison.ts'
 import { inParallel } from './support/content-systems.ts'
 import { pin, pinList, storeBlocks, storeFolders, upload } from './support/http-content.ts'
@@ -45,8 +51,8 @@ interface Load extends Row {
   /** Returns the work that counts. The leader gets its requests. */
   readonly prepare: (
     pins: number,
-    leader: TestPeer,
-    follower: TestPeer,
+    leader: SpawnedPeer,
+    follower: SpawnedPeer,
     stack: AsyncDisposableStack,
   ) => Promise<() => Promise<void>>
 }
@@ -147,7 +153,7 @@ const { values } = parseArgs({
 const runs = count('--runs', values.runs ?? (values.quick ? '1' : '3'), 100)
 const rows = select<Row>('--rows', values.rows, { ...LOADS, join: JOIN })
 const loads = Object.values(LOADS).filter((load) => rows.includes(load))
-const kubos = new WeakMap<TestPeer, CountedKubo>()
+const kubos = new WeakMap<SpawnedPeer, CountedKubo>()
 
 const programs = findPrograms(values.baseline)
 const results = await takeTurns([...programs.keys()], runs, async (side) => {
@@ -174,7 +180,7 @@ printTable([
 ])
 
 /** @returns µs for each pin. */
-async function measureLoad(stack: AsyncDisposableStack, cluster: TestCluster, load: Load): Promise<number> {
+async function measureLoad(stack: AsyncDisposableStack, cluster: SpawnedCluster, load: Load): Promise<number> {
   const [leader, follower] = [await cluster.leader(), await cluster.follower()]
   const peers = [...new Set([leader, follower, ...cluster.peers])]
   const prepare = async (length: number): Promise<() => Promise<void>> => {
@@ -217,7 +223,7 @@ async function measureJoin(stack: AsyncDisposableStack, program: string): Promis
  *
  * @returns µs for each pin.
  */
-function report(row: Row, peers: readonly TestPeer[], cpuSeconds: readonly number[]): number {
+function report(row: Row, peers: readonly SpawnedPeer[], cpuSeconds: readonly number[]): number {
   const pins = countPins(row)
   const parts = cpuSeconds.map((part) => (part * 1e6) / pins)
   say(`  ${row.title}: µs of each peer and node, the leader first: ${parts.map(Math.round).join(' ')}`)
@@ -253,15 +259,15 @@ function createFiles(length: number): Blob[] {
   return Array.from({ length }, () => new Blob([randomBytes(UPLOAD_BYTES)]))
 }
 
-async function startPeers(stack: AsyncDisposableStack, program: string, peers: number): Promise<TestCluster> {
-  const cluster = stack.use(new TestCluster())
+async function startPeers(stack: AsyncDisposableStack, program: string, peers: number): Promise<SpawnedCluster> {
+  const cluster = stack.use(new SpawnedCluster())
   cluster.program = program
   while (cluster.peers.length < peers) await addPeer(stack, cluster)
   await cluster.allVoters(peers)
   return cluster
 }
 
-async function addPeer(stack: AsyncDisposableStack, cluster: TestCluster): Promise<TestPeer> {
+async function addPeer(stack: AsyncDisposableStack, cluster: SpawnedCluster): Promise<SpawnedPeer> {
   if (!values.kubo) return await cluster.add()
 
   const kubo = await startCountedKubo(stack)
@@ -270,11 +276,11 @@ async function addPeer(stack: AsyncDisposableStack, cluster: TestCluster): Promi
 }
 
 /** Work that follows the status, such as writing the sizes, counts too. */
-async function settle(peers: readonly TestPeer[], pins: number): Promise<void> {
+async function settle(peers: readonly SpawnedPeer[], pins: number): Promise<void> {
   await untilPinned(peers, pins, MAX_SECONDS)
   await untilQuiet(peers.flatMap(listProcesses), MAX_SECONDS)
 }
 
-function listProcesses(peer: TestPeer): readonly number[] {
+function listProcesses(peer: SpawnedPeer): readonly number[] {
   return [peer.runFile.pid, kubos.get(peer)?.pid ?? ipfsNodeOf(peer)]
 }

@@ -16,7 +16,7 @@
  */
 import { parseArgs } from 'node:util'
 
-import { TestCluster } from '../test/support/processes/harness.ts'
+import { SpawnedCluster } from '../test/support/processes/spawned-cluster.ts'
 import { type Comparison, count, figureText, record, spreadText, takeTurns } from './support/comparison.ts'
 import { EtcdCluster } from './support/etcd.ts'
 import { ipfsClusterVersion, startIpfsCluster } from './support/ipfs-cluster.ts'
@@ -30,7 +30,7 @@ const OTHERS = ['etcd', 'IPFS Cluster'] as const
 type Other = (typeof OTHERS)[number]
 
 const START: Readonly<Record<'Pinset' | Other, (stack: AsyncDisposableStack) => Promise<PinSystem>>> = {
-  Pinset: async (stack) => pinsetSystem(stack.use(await TestCluster.of(3))),
+  Pinset: async (stack) => pinsetSystem(stack.use(await SpawnedCluster.of(3))),
   etcd: async (stack) => etcdSystem(stack.use(await EtcdCluster.start())),
   'IPFS Cluster': async (stack) => ipfsClusterSystem(await startIpfsCluster(stack)),
 }

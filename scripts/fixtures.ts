@@ -23,7 +23,7 @@ import {
   writeArchive,
 } from '../test/compatibility/releases/fixture.ts'
 import { CLUSTER_SECRET, PEER_ID, writeKeyFiles } from '../test/compatibility/releases/keys.ts'
-import { startPeer, type TestPeer } from '../test/support/peers/index.ts'
+import { type InProcessPeer, startPeer } from '../test/support/peers/index.ts'
 import { LOOPBACK_SETTINGS } from '../test/support/peers/start.ts'
 
 /** The fixtures are years old from their first day. So a test that passes today does not fail when they age. */
@@ -78,7 +78,7 @@ async function makeFixtures(): Promise<void> {
  * Restores an empty cluster, because only a restored cluster records the end of a hold. `initPeer` would do the same,
  * but with random keys.
  */
-async function createDirectory({ directory, configure }: TestPeer): Promise<void> {
+async function createDirectory({ directory, configure }: InProcessPeer): Promise<void> {
   const name = 'fixture'
   await configure({ name, ...LOOPBACK_SETTINGS })
   await writeKeyFiles(directory)
@@ -101,7 +101,7 @@ function readFiles(directory: string, pattern: string): Map<string, Uint8Array> 
 }
 
 /** @throws {Error} when a file or a row has the name of this machine, or one of its paths. */
-function checkAnonymous({ directory }: TestPeer, parts: readonly (readonly [string, Uint8Array])[]): void {
+function checkAnonymous({ directory }: InProcessPeer, parts: readonly (readonly [string, Uint8Array])[]): void {
   // A very short name would occur by chance.
   const traces = [hostname(), dirname(directory), dirname(import.meta.dirname)].filter(({ length }) => length > 3)
   for (const [name, bytes] of parts) {

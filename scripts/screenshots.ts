@@ -9,7 +9,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { chromium } from 'playwright-core'
 
-import { TestCluster } from '../test/support/processes/harness.ts'
+import { SpawnedCluster } from '../test/support/processes/spawned-cluster.ts'
 import { findBrowser } from '../test/support/tools.ts'
 
 const TARGET = join(import.meta.dirname, '..', 'docs', 'images')
@@ -25,7 +25,7 @@ const NAMES = [
 
 const executablePath = findBrowser()
 if (executablePath === null) throw new Error('Chromium is missing; install it, for example with: apt install chromium')
-await using cluster = new TestCluster()
+await using cluster = new SpawnedCluster()
 const nas = await cluster.add(['--name', 'nas'])
 const invitation = (await nas.must('invite')).trim()
 const [office] = await Promise.all(

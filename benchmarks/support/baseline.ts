@@ -11,7 +11,7 @@ const MAX_CACHED_BUILDS = 3
 
 /**
  * @param baseline - a commit in any form that git knows, or the directory of a built checkout.
- * @returns the path of its program, as for `TestCluster.program`.
+ * @returns the path of its program, as for `SpawnedCluster.program`.
  */
 export function findBaseline(baseline: string): string {
   // npm runs its scripts in the root, and tells where the user was.

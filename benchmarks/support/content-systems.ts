@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 
 import { TestKubo } from '../../test/support/kubo/test-kubo.ts'
-import { ipfsNodeOf, TestCluster } from '../../test/support/processes/harness.ts'
+import { ipfsNodeOf, SpawnedCluster } from '../../test/support/processes/spawned-cluster.ts'
 import { upload } from './http-content.ts'
 import { countPinned, untilPinned } from './pin-systems.ts'
 
@@ -31,8 +31,8 @@ export interface ContentSystem {
 }
 
 /** Starts three voters of this program. */
-export async function startCluster(stack: AsyncDisposableStack, program: string): Promise<TestCluster> {
-  const cluster = stack.use(new TestCluster())
+export async function startCluster(stack: AsyncDisposableStack, program: string): Promise<SpawnedCluster> {
+  const cluster = stack.use(new SpawnedCluster())
   cluster.program = program
   while (cluster.peers.length < 3) await cluster.add()
   await cluster.allVoters(3)

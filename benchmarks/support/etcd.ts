@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
 import type { MachineCluster } from '../../test/end-to-end/machines/machines.ts'
-import { type Host, until } from '../../test/support/processes/harness.ts'
+import { type Host, until } from '../../test/support/processes/spawned-cluster.ts'
 import { freePorts } from './free-ports.ts'
 
 const MEMBERS = 3

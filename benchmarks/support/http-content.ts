@@ -8,7 +8,7 @@ import { open } from 'node:fs/promises'
 import { type IncomingMessage, request, type RequestOptions } from 'node:http'
 
 import { type Block, carHeader, carSection, DAG_PB, RAW } from '../../packages/dag/src/index.ts'
-import type { TestPeer } from '../../test/support/processes/harness.ts'
+import type { SpawnedPeer } from '../../test/support/processes/spawned-cluster.ts'
 
 const BLOCKS_IN_UPLOAD = 10_000
 const UNIXFS_DIRECTORY = Uint8Array.of(8, 1)
@@ -31,14 +31,14 @@ export async function upload(url: string, file: Blob): Promise<string> {
  *
  * @returns their CIDs.
  */
-export async function storeBlocks(peer: TestPeer, length: number): Promise<string[]> {
+export async function storeBlocks(peer: SpawnedPeer, length: number): Promise<string[]> {
   const blocks = Array.from({ length }, createLeaf)
   await store(peer, blocks)
   return blocks.map(({ cid }) => cid.toString())
 }
 
 /** Like `storeBlocks`, for UnixFS folders with this number of small files. */
-export async function storeFolders(peer: TestPeer, length: number, files: number): Promise<string[]> {
+export async function storeFolders(peer: SpawnedPeer, length: number, files: number): Promise<string[]> {
   const folders = Array.from({ length }, () => {
     const leaves = Array.from({ length: files }, createLeaf)
     const Links = leaves.map(({ cid, bytes }, at) => ({ Name: `${at}.txt`, Hash: cid, Tsize: bytes.length }))
@@ -61,7 +61,7 @@ function createBlock(codec: number, bytes: Uint8Array): Block {
   return { cid: CID.createV1(codec, createDigest(0x12, hash('sha256', bytes, 'buffer'))), bytes }
 }
 
-async function store(peer: TestPeer, blocks: readonly Block[]): Promise<void> {
+async function store(peer: SpawnedPeer, blocks: readonly Block[]): Promise<void> {
   const headers = { 'content-type': 'application/vnd.ipld.car' }
   for (let at = 0; at < blocks.length; at += BLOCKS_IN_UPLOAD) {
     const sections = blocks.slice(at, at + BLOCKS_IN_UPLOAD).flatMap((block) => carSection(block))
@@ -74,12 +74,12 @@ async function store(peer: TestPeer, blocks: readonly Block[]): Promise<void> {
  *
  * @param query - more options, each after a `&`.
  */
-export async function pin(peer: TestPeer, cid: string, query = ''): Promise<void> {
+export async function pin(peer: SpawnedPeer, cid: string, query = ''): Promise<void> {
   await post(`${peer.runFile.api}/pins/${cid}?replication=-1${query}`)
 }
 
 /** Pins a list of CIDs on all peers, with one request. */
-export async function pinList(peer: TestPeer, cids: readonly string[]): Promise<void> {
+export async function pinList(peer: SpawnedPeer, cids: readonly string[]): Promise<void> {
   const init = { method: 'POST', body: `${cids.join('\n')}\n`, headers: { 'content-type': 'application/octet-stream' } }
   const response = await peer.host.fetch(`${peer.runFile.api}/pins?replication=-1`, init)
 

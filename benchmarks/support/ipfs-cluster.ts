@@ -15,7 +15,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 
 import { TestKubo } from '../../test/support/kubo/test-kubo.ts'
-import { until } from '../../test/support/processes/harness.ts'
+import { until } from '../../test/support/processes/spawned-cluster.ts'
 import { freePorts } from './free-ports.ts'
 
 const PROGRAM = 'ipfs-cluster-service'

@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 
 import { carHeader, carSection } from '../../packages/dag/src/index.ts'
-import { until } from '../../test/support/processes/harness.ts'
+import { until } from '../../test/support/processes/spawned-cluster.ts'
 import type { LoadProcess, Measured, Run, Work } from './load-process.ts'
 import type { PinSystem } from './pin-systems.ts'
 import { bytesOfNumber, cidOfNumber, type Content } from './pins.ts'

@@ -1,5 +1,10 @@
 /** Three machines that replicate pins: Pinset, etcd and IPFS Cluster behind one interface. */
-import { ipfsNodeOf, type TestCluster, type TestPeer, until } from '../../test/support/processes/harness.ts'
+import {
+  ipfsNodeOf,
+  type SpawnedCluster,
+  type SpawnedPeer,
+  until,
+} from '../../test/support/processes/spawned-cluster.ts'
 import type { EtcdCluster } from './etcd.ts'
 import type { IpfsClusterPeer } from './ipfs-cluster.ts'
 
@@ -22,7 +27,7 @@ export interface PinSystem {
   machines(): Promise<readonly Machine[]>
 }
 
-export function pinsetSystem(cluster: TestCluster): PinSystem {
+export function pinsetSystem(cluster: SpawnedCluster): PinSystem {
   return {
     api: 'http',
     machines: async () =>
@@ -84,13 +89,13 @@ export function ipfsClusterSystem(peers: readonly IpfsClusterPeer[]): PinSystem 
   }
 }
 
-export async function countPinned(peer: TestPeer): Promise<number> {
+export async function countPinned(peer: SpawnedPeer): Promise<number> {
   const { pins } = (await (await peer.fetch('/id')).json()) as { readonly pins: { readonly pinned?: number } }
   return pins.pinned ?? 0
 }
 
 /** Waits until each of these peers has verified at least this many pins. */
-export async function untilPinned(peers: readonly TestPeer[], pins: number, maxSeconds: number): Promise<void> {
+export async function untilPinned(peers: readonly SpawnedPeer[], pins: number, maxSeconds: number): Promise<void> {
   for (const peer of peers) {
     const isDone = async (): Promise<boolean> => (await countPinned(peer)) >= pins
     await until(`${peer.name} has ${pins} pins`, isDone, { timeoutMs: maxSeconds * 1000 })

@@ -2,7 +2,12 @@
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 
-import { ipfsNodeOf, PINSET, type TestCluster, type TestPeer } from '../../test/support/processes/harness.ts'
+import {
+  ipfsNodeOf,
+  PINSET,
+  type SpawnedCluster,
+  type SpawnedPeer,
+} from '../../test/support/processes/spawned-cluster.ts'
 import { figureText } from './comparison.ts'
 import { startCluster } from './content-systems.ts'
 import { storeBlocks } from './http-content.ts'
@@ -65,7 +70,7 @@ export async function measureRealPins(pins: number): Promise<void> {
 }
 
 /** Stores the blocks without pins, and writes the list of their CIDs. */
-async function storeContent(peer: TestPeer, pins: number, list: string): Promise<void> {
+async function storeContent(peer: SpawnedPeer, pins: number, list: string): Promise<void> {
   const beginMs = performance.now()
   const cids: string[] = []
   while (cids.length < pins) cids.push(...(await storeBlocks(peer, Math.min(BLOCKS_IN_UPLOAD, pins - cids.length))))
@@ -79,7 +84,7 @@ async function storeContent(peer: TestPeer, pins: number, list: string): Promise
  * @param cpuBefore - the CPU seconds of each process before the step.
  */
 function printMachines(
-  { peers }: TestCluster,
+  { peers }: SpawnedCluster,
   pins: number,
   empty: Footprint,
   cpuBefore: ReadonlyMap<number, number>,
@@ -99,11 +104,11 @@ function printMachines(
   ])
 }
 
-function readFootprint(peer: TestPeer): Footprint {
+function readFootprint(peer: SpawnedPeer): Footprint {
   const [disk] = execFileSync('du', ['-s', '--block-size=1', peer.directory], { encoding: 'utf8' }).split('\t')
   return { memory: mebibytesOf(processesOf(peer), 'RssAnon') * 2 ** 20, disk: Number(disk) }
 }
 
-function processesOf(peer: TestPeer): readonly number[] {
+function processesOf(peer: SpawnedPeer): readonly number[] {
   return [peer.runFile.pid, ipfsNodeOf(peer)]
 }

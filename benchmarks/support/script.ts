@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-import { PINSET } from '../../test/support/processes/harness.ts'
+import { PINSET } from '../../test/support/processes/spawned-cluster.ts'
 import { findBaseline } from './baseline.ts'
 
 /**

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 
-import { inlineCidOf, ipfsNodeOf, type TestPeer } from '../../test/support/processes/harness.ts'
+import { inlineCidOf, ipfsNodeOf, type SpawnedPeer } from '../../test/support/processes/spawned-cluster.ts'
 import { machineMebibytes } from './usage.ts'
 
 const PIN_PAUSE_MS = 500
@@ -51,9 +51,9 @@ export class StepMeter {
    * @param leaving - further members, which the step removes.
    */
   async measure(
-    peers: readonly [TestPeer, ...TestPeer[]],
+    peers: readonly [SpawnedPeer, ...SpawnedPeer[]],
     work: () => Promise<unknown>,
-    leaving: readonly TestPeer[] = [],
+    leaving: readonly SpawnedPeer[] = [],
   ): Promise<StepCost> {
     const machines = [...peers, ...leaving].map((peer) => [peer.runFile.pid, ipfsNodeOf(peer)])
     // This resets the peak of the memory. See proc_pid_clear_refs(5).
@@ -81,7 +81,7 @@ export class StepMeter {
   }
 
   /** Counts at the receivers, so that the bytes from a removed member count too. */
-  async #countBytes(peers: readonly TestPeer[]): Promise<Bytes> {
+  async #countBytes(peers: readonly SpawnedPeer[]): Promise<Bytes> {
     const bytes = { read: 0, sent: 0 }
     for (const name of readdirSync(this.#counters)) {
       bytes.read += Number(readFileSync(join(this.#counters, name), 'utf8'))
@@ -95,7 +95,7 @@ export class StepMeter {
   }
 }
 
-async function timePins({ client }: TestPeer, signal: AbortSignal): Promise<readonly number[]> {
+async function timePins({ client }: SpawnedPeer, signal: AbortSignal): Promise<readonly number[]> {
   const timesMs: number[] = []
   while (!signal.aborted) {
     const beginMs = performance.now()

@@ -7,7 +7,7 @@ import type { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { setTimeout as delay } from 'node:timers/promises'
 
-import { ipfsNodeOf, type TestPeer } from '../../test/support/processes/harness.ts'
+import { ipfsNodeOf, type SpawnedPeer } from '../../test/support/processes/spawned-cluster.ts'
 import { say } from './script.ts'
 
 /** Linux counts CPU time in hundredths of a second. */
@@ -32,7 +32,7 @@ export interface CommandUsage {
  * @param options.profiles - a directory for the CPU profile.
  */
 export async function runCommand(
-  { program, directory }: Pick<TestPeer, 'program' | 'directory'>,
+  { program, directory }: Pick<SpawnedPeer, 'program' | 'directory'>,
   args: readonly string[],
   { profiles, signal }: { readonly profiles?: string | undefined; readonly signal?: AbortSignal } = {},
 ): Promise<CommandUsage> {
@@ -60,12 +60,12 @@ export async function runCommand(
 }
 
 /** The CPU time of a peer and of its built-in IPFS node, since their start. */
-export function cpuSecondsOf(peer: TestPeer): readonly [ofPeer: number, ofNode: number] {
+export function cpuSecondsOf(peer: SpawnedPeer): readonly [ofPeer: number, ofNode: number] {
   return [cpuSecondsOfProcess(peer.runFile.pid), cpuSecondsOfProcess(ipfsNodeOf(peer))]
 }
 
 /** The memory of a peer and of its built-in IPFS node. The system can drop mapped files at any time. */
-export function memoryText(peer: TestPeer): string {
+export function memoryText(peer: SpawnedPeer): string {
   const processes = Object.entries({ peer: peer.runFile.pid, node: ipfsNodeOf(peer) })
   const texts = processes.map(([name, pid]) => {
     const mebibytes = (field: MemoryField): string => mebibytesOf([pid], field).toFixed(0)

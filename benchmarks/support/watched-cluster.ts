@@ -7,7 +7,7 @@ import { cpus, loadavg, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 
-import { must } from '../../test/support/processes/harness.ts'
+import { must } from '../../test/support/processes/spawned-cluster.ts'
 import type { Figures } from './watched-peer.ts'
 
 const POLL_MS = 50

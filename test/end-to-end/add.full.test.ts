@@ -6,11 +6,11 @@ import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 
 import { packedBlocks, rot } from '../support/pack-files.ts'
-import { ipfsNodeOf, TestCluster, type TestPeer } from '../support/processes/harness.ts'
+import { ipfsNodeOf, SpawnedCluster, type SpawnedPeer } from '../support/processes/spawned-cluster.ts'
 
 const ZONEINFO = '/usr/share/zoneinfo'
 
-const cluster = await TestCluster.of(3)
+const cluster = await SpawnedCluster.of(3)
 afterAll(() => cluster[Symbol.asyncDispose]())
 const [first, second, third] = [cluster.peer(1), cluster.peer(2), cluster.peer(3)]
 
@@ -21,7 +21,7 @@ function write(name: string): { readonly path: string; readonly bytes: Buffer } 
   return file
 }
 
-function blocksWith({ directory }: TestPeer, content: Buffer): ReturnType<typeof packedBlocks> {
+function blocksWith({ directory }: SpawnedPeer, content: Buffer): ReturnType<typeof packedBlocks> {
   return packedBlocks(join(directory, 'ipfs')).filter(({ bytes }) => Buffer.from(bytes).includes(content))
 }
 
@@ -59,7 +59,7 @@ describe('pinset add', () => {
   it('ends when two disks have the content, and does not wait for a third peer that hangs', async () => {
     const { path, bytes } = write('two copies')
     const leader = await cluster.leader()
-    const [hanging, other] = [first, second, third].filter((peer) => peer !== leader) as [TestPeer, TestPeer]
+    const [hanging, other] = [first, second, third].filter((peer) => peer !== leader) as [SpawnedPeer, SpawnedPeer]
     using stack = new DisposableStack()
     process.kill(hanging.runFile.pid, 'SIGSTOP')
     stack.defer(() => process.kill(hanging.runFile.pid, 'SIGCONT'))

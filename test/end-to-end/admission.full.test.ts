@@ -4,10 +4,10 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
 import { invitationToToken, tokenToInvitation } from '../../packages/peer/src/auth/invitation-text.ts'
-import { PinsetCluster, type TestPeer, until } from '../support/processes/harness.ts'
+import { PinsetCluster, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
 /** Resolves when the peer has logged why the cluster refuses it. */
-async function refused(peer: TestPeer, reason: RegExp): Promise<void> {
+async function refused(peer: SpawnedPeer, reason: RegExp): Promise<void> {
   await until(`${peer.name} is refused: ${reason.source}`, async () => reason.test(peer.log))
   expect((await peer.cluster()).relation).toBe('joining')
 }
@@ -15,8 +15,8 @@ async function refused(peer: TestPeer, reason: RegExp): Promise<void> {
 describe('only invited peers join a cluster', () => {
   it('refuses a removed peer with its old invitation, and used, ended, foreign and guessed ones', async () => {
     await using cluster = await PinsetCluster.of(2)
-    const [one, two] = cluster.peers as [TestPeer, TestPeer]
-    const join = async (peer: TestPeer, token: string): Promise<void> => {
+    const [one, two] = cluster.peers as [SpawnedPeer, SpawnedPeer]
+    const join = async (peer: SpawnedPeer, token: string): Promise<void> => {
       await peer.stop()
       await peer.must('init', '--force', '--name', peer.name, '--join', token, ...peer.host.initArguments)
       await peer.start()
@@ -77,7 +77,7 @@ describe('the leader moves, and peers leave', () => {
     await using cluster = await PinsetCluster.of(1)
     await using other = await PinsetCluster.of(1)
     const one = cluster.peer(1)
-    const addressOf = (peer: TestPeer): string => peer.runFile.addresses[0] ?? ''
+    const addressOf = (peer: SpawnedPeer): string => peer.runFile.addresses[0] ?? ''
     const waiting = await cluster.add(['--wait', '--secret', join(one.directory, 'cluster.key')])
     expect(await one.must('id', addressOf(waiting))).toBe(`peer-2 (${waiting.runFile.peerId}), in no cluster yet\n`)
     await one.must('peers', 'add', addressOf(waiting))

@@ -2,16 +2,23 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 
-import { cidOf, findNodePin, ipfsNodeOf, TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
+import {
+  cidOf,
+  findNodePin,
+  ipfsNodeOf,
+  SpawnedCluster,
+  type SpawnedPeer,
+  until,
+} from '../support/processes/spawned-cluster.ts'
 
 it('content moves to the allocated peers of its pin, and leaves a peer only when they have it', async () => {
-  await using cluster = await TestCluster.of(3)
+  await using cluster = await SpawnedCluster.of(3)
   const [one, two, three] = [cluster.peer(1), cluster.peer(2), cluster.peer(3)]
   const ids = [one, two, three].map(({ runFile }) => runFile.peerId)
   const path = join(cluster.directory, 'file')
   writeFileSync(path, 'x'.repeat(3_000_000))
 
-  const leaves = async (cid: string, peer: TestPeer): Promise<void> => {
+  const leaves = async (cid: string, peer: SpawnedPeer): Promise<void> => {
     const { peerId } = peer.runFile
     await until(`${peer.name} has removed its copy`, async () => (await one.statuses(cid))[peerId] === 'remote')
     const statuses = await one.statuses(cid)
@@ -26,7 +33,7 @@ it('content moves to the allocated peers of its pin, and leaves a peer only when
 })
 
 it('a peer is removed only when another peer has the content of its pins', async () => {
-  await using cluster = await TestCluster.of(2)
+  await using cluster = await SpawnedCluster.of(2)
   const [leaving, staying] = [await cluster.follower(), await cluster.leader()]
   const path = join(cluster.directory, 'file')
   writeFileSync(path, 'only here')
@@ -44,7 +51,7 @@ it('a peer is removed only when another peer has the content of its pins', async
 })
 
 it('a dead peer is removed although nobody has some pins, but not if a file was added only there', async () => {
-  await using cluster = await TestCluster.of(3)
+  await using cluster = await SpawnedCluster.of(3)
   const [dead, one, two] = [cluster.peer(3), cluster.peer(1), cluster.peer(2)]
   await one.must('pin', 'add', cidOf('nowhere'), '--name', 'nowhere', '--no-status')
   const allocatedPeers = ['--replication', '2', '--allocations', 'peer-2,peer-3']

@@ -4,7 +4,14 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
 import { packedBlocks, rot } from '../support/pack-files.ts'
-import { bytesOf, cidOf, PinsetCluster, TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
+import {
+  bytesOf,
+  cidOf,
+  PinsetCluster,
+  SpawnedCluster,
+  type SpawnedPeer,
+  until,
+} from '../support/processes/spawned-cluster.ts'
 
 const [A, B, C, D] = ['a', 'b', 'c', 'd'].map(cidOf) as [string, string, string, string]
 
@@ -15,14 +22,14 @@ function pinsIn(text: string): string[] {
 }
 
 /** How often the peer has synced its disk. */
-async function syncs(peer: TestPeer): Promise<number> {
+async function syncs(peer: SpawnedPeer): Promise<number> {
   const text = await (await peer.fetch('/metrics')).text()
   return Number(/^pinset_disk_sync_duration_seconds_count (\d+)$/mu.exec(text)?.[1])
 }
 
 describe('backups', () => {
   it('return to an export after a mistake, with all files, and check that all peers have the same pins (N=3)', async () => {
-    await using cluster = await TestCluster.of(3)
+    await using cluster = await SpawnedCluster.of(3)
     const [first, second, third] = [cluster.peer(1), cluster.peer(2), cluster.peer(3)]
     for (const [cid, name] of Object.entries({ [A]: 'a', [B]: 'b', [C]: 'c' })) {
       await first.must('pin', 'add', cid, '--name', name, '--no-status')
@@ -110,7 +117,7 @@ describe('backups', () => {
   })
 
   it('a damaged file on the disk of one peer comes again from another (N=2)', async () => {
-    await using cluster = await TestCluster.of(2)
+    await using cluster = await SpawnedCluster.of(2)
     const [first, second] = [cluster.peer(1), cluster.peer(2)]
     const path = join(cluster.directory, 'film.bin')
     writeFileSync(path, bytesOf('film', 3_000_000))

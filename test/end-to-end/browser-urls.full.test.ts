@@ -6,7 +6,7 @@ import { build, type Rolldown } from 'vite'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { complaintsOf, expectAccessible, hasBrowser, launchBrowser } from '../support/processes/browser.ts'
-import { TestCluster, until } from '../support/processes/harness.ts'
+import { SpawnedCluster, until } from '../support/processes/spawned-cluster.ts'
 
 const SITE = {
   'index.html': '<!doctype html><body><script type="module" src="/main.js"></script>',
@@ -38,10 +38,10 @@ const UPLOADS = `(async () => {
 })()`
 
 describe.skipIf(!hasBrowser)('in a browser', () => {
-  let cluster: TestCluster
+  let cluster: SpawnedCluster
   let browser: Browser
   beforeAll(async () => {
-    ;[cluster, browser] = await Promise.all([TestCluster.of(2), launchBrowser()])
+    ;[cluster, browser] = await Promise.all([SpawnedCluster.of(2), launchBrowser()])
   })
   afterAll(() => Promise.all([browser.close(), cluster[Symbol.asyncDispose]()]))
 

@@ -4,12 +4,12 @@ import { CID } from 'multiformats/cid'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { carOf } from '../../packages/ipfs-connector/test/samples.ts'
-import { bytesOf, cidOf, TestCluster, until } from '../support/processes/harness.ts'
+import { bytesOf, cidOf, SpawnedCluster, until } from '../support/processes/spawned-cluster.ts'
 
-let cluster: TestCluster
+let cluster: SpawnedCluster
 
 beforeAll(async () => {
-  cluster = await TestCluster.of(3)
+  cluster = await SpawnedCluster.of(3)
 })
 afterAll(() => cluster[Symbol.asyncDispose]())
 

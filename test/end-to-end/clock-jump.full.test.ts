@@ -1,19 +1,19 @@
 import { describe, expect, it } from 'vitest'
 
 import { ClockCluster } from '../support/processes/clock-cluster.ts'
-import { cidOf, type TestPeer, until } from '../support/processes/harness.ts'
+import { cidOf, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
 const YEAR_MS = 365 * 86_400_000
 
-const warningsOf = ({ log }: TestPeer): number => log.split('Expired pins stay').length - 1
+const warningsOf = ({ log }: SpawnedPeer): number => log.split('Expired pins stay').length - 1
 
-async function post(peer: TestPeer, path: string): Promise<void> {
+async function post(peer: SpawnedPeer, path: string): Promise<void> {
   const response = await peer.fetch(path, { method: 'POST' })
   expect(response.status, await response.text()).toBe(200)
 }
 
 /** The oldest first. */
-async function versionsOf(peer: TestPeer): Promise<readonly Record<string, string>[]> {
+async function versionsOf(peer: SpawnedPeer): Promise<readonly Record<string, string>[]> {
   const lines = (await (await peer.fetch('/requests?name=site')).text()).trim().split('\n')
   return lines.map((line) => JSON.parse(line) as Record<string, string>).toReversed()
 }

@@ -5,15 +5,15 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
 import { StoredFiles } from '../campaigns/processes/stored-files.ts'
 import { packFiles } from '../support/pack-files.ts'
-import { bytesOf, type Host, TestCluster, TestPeer, until } from '../support/processes/harness.ts'
 import { canMountLoopDisks, LoopDisks } from '../support/processes/loop-disks.ts'
+import { bytesOf, type Host, SpawnedCluster, SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
 interface File {
   readonly cid: string
   readonly bytes: Buffer
 }
 
-async function add(peer: TestPeer, name: string, options = ''): Promise<File> {
+async function add(peer: SpawnedPeer, name: string, options = ''): Promise<File> {
   const bytes = Buffer.from(bytesOf(name, 100_000))
   const body = new FormData()
   body.append('file', new Blob([bytes]), name)
@@ -23,13 +23,13 @@ async function add(peer: TestPeer, name: string, options = ''): Promise<File> {
 
 const stores = (folder: string, { cid, bytes }: File): boolean =>
   new StoredFiles([folder]).missing(cid, new Map([['', bytes]])).length === 0
-const statusOn = async (peer: TestPeer, { cid }: File): Promise<string | undefined> =>
+const statusOn = async (peer: SpawnedPeer, { cid }: File): Promise<string | undefined> =>
   (await peer.statuses(cid))[peer.runFile.peerId]
-const becomes = (peer: TestPeer, file: File, status: string): Promise<boolean> =>
+const becomes = (peer: SpawnedPeer, file: File, status: string): Promise<boolean> =>
   until(`the status on ${peer.name} is ${status}`, async () => (await statusOn(peer, file)) === status)
 
 /** Waits until the alerts and `cluster status` of `asked` have this text, and the log of `peer`. */
-async function expectWarning(peer: TestPeer, asked: TestPeer, text: string): Promise<void> {
+async function expectWarning(peer: SpawnedPeer, asked: SpawnedPeer, text: string): Promise<void> {
   await until(`an alert says "${text}"`, async () =>
     (await (await asked.fetch('/health/alerts')).text()).includes(text),
   )
@@ -38,7 +38,7 @@ async function expectWarning(peer: TestPeer, asked: TestPeer, text: string): Pro
 }
 
 it('a peer does not fill its emptied content folder again until a person accepts this', async () => {
-  await using cluster = await TestCluster.of(1)
+  await using cluster = await SpawnedCluster.of(1)
   const peer = cluster.peer(1)
   const folder = join(peer.directory, 'ipfs')
   await peer.stop()
@@ -57,16 +57,16 @@ it('a peer does not fill its emptied content folder again until a person accepts
 describe.skipIf(!canMountLoopDisks('content disks'))('the content disk of a peer (N=3)', () => {
   const stack = new AsyncDisposableStack()
   let disks: LoopDisks
-  let cluster: TestCluster
-  let peer: TestPeer
+  let cluster: SpawnedCluster
+  let peer: SpawnedPeer
   let folder: string
   let file: File
 
-  class Cluster extends TestCluster {
-    protected override createPeer(name: string): TestPeer {
+  class Cluster extends SpawnedCluster {
+    protected override createPeer(name: string): SpawnedPeer {
       const spawn: Host['spawn'] = (command, args, options) =>
         disks.host.spawn(command, args, { ...options, env: { ...options.env, PINSET_CLUSTER_REPIN_AFTER: '3s' } })
-      return new TestPeer(name, this.directoryOf(name), { ...disks.host, spawn })
+      return new SpawnedPeer(name, this.directoryOf(name), { ...disks.host, spawn })
     }
   }
 

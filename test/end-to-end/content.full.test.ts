@@ -4,13 +4,20 @@ import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
 import { packFiles } from '../support/pack-files.ts'
-import { ipfsNodeOf, bytesOf, cidOf, TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
+import {
+  bytesOf,
+  cidOf,
+  ipfsNodeOf,
+  SpawnedCluster,
+  type SpawnedPeer,
+  until,
+} from '../support/processes/spawned-cluster.ts'
 
 const MEGABYTE = 1 << 20
 
 describe('content: add, pin, read (N=3)', () => {
   it('three peers pin a website of 2000 files, and each returns the same files with `pinset get` and in a browser; unpinning frees space on all', async () => {
-    await using cluster = await TestCluster.of(3)
+    await using cluster = await SpawnedCluster.of(3)
     const [first, second, third] = [cluster.peer(1), cluster.peer(2), cluster.peer(3)]
     const site = join(cluster.directory, 'site')
     const files = new Map<string, Uint8Array>([
@@ -26,7 +33,7 @@ describe('content: add, pin, read (N=3)', () => {
     }
 
     const cid = (await first.must('add', site, '--quieter', '--wait')).trim()
-    const readBack = async (peer: TestPeer): Promise<void> => {
+    const readBack = async (peer: SpawnedPeer): Promise<void> => {
       const copy = join(cluster.directory, `from ${peer.name}`)
       expect(await peer.must('get', 'site', '-o', copy)).toContain('2000 files')
       for (const [path, bytes] of files) {
@@ -57,7 +64,7 @@ describe('content: add, pin, read (N=3)', () => {
   })
 
   it('new files are pinned at once although other pins have no content, and an IPFS node that hangs or dies delays only its own pins', async () => {
-    await using cluster = await TestCluster.of(1)
+    await using cluster = await SpawnedCluster.of(1)
     const peer = cluster.peer(1)
     const pin = async (text: string): Promise<number> =>
       (await peer.fetch(`/pins/${cidOf(text)}`, { method: 'POST' })).status
@@ -88,7 +95,7 @@ describe('content: add, pin, read (N=3)', () => {
   })
 
   it("reads from a broken disk of the leader's IPFS node stop no write, and go on at the others", async () => {
-    await using cluster = await TestCluster.of(3)
+    await using cluster = await SpawnedCluster.of(3)
     const leader = await cluster.leader()
     const cids: string[] = []
     // The peer reads large blocks by itself.

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
 import { packedBlocks, packFiles, rot } from '../support/pack-files.ts'
-import { bytesOf, cidOf, TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
+import { bytesOf, cidOf, SpawnedCluster, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
 const LEAF_BYTES = 1024
 const LEAVES = 3
@@ -24,33 +24,33 @@ interface Status {
 
 describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () => {
   const stack = new AsyncDisposableStack()
-  let cluster: TestCluster
+  let cluster: SpawnedCluster
   let kubo: TestKubo
   beforeAll(async () => {
     kubo = stack.use(await TestKubo.start())
-    cluster = stack.use(new TestCluster())
+    cluster = stack.use(new SpawnedCluster())
     const invitation = ['--join', (await (await cluster.add()).must('invite')).trim()]
     await Promise.all([cluster.add(invitation), cluster.add([...invitation, '--ipfs', kubo.socket])])
     await cluster.allVoters(3)
   })
   afterAll(() => stack.disposeAsync())
 
-  const isKubo = (peer: TestPeer): boolean => peer === cluster.peer(3)
-  const nodeOf = (peer: TestPeer): string => (isKubo(peer) ? dirname(kubo.socket) : join(peer.directory, 'ipfs'))
+  const isKubo = (peer: SpawnedPeer): boolean => peer === cluster.peer(3)
+  const nodeOf = (peer: SpawnedPeer): string => (isKubo(peer) ? dirname(kubo.socket) : join(peer.directory, 'ipfs'))
   const kuboFiles = (): string[] =>
     readdirSync(join(dirname(kubo.socket), 'blocks'), { recursive: true, withFileTypes: true })
       .filter(({ name }) => name.endsWith('.data'))
       .map(({ parentPath, name }) => join(parentPath, name))
 
   /** Whether the disk of the peer has all leaves of the file. */
-  function stores(peer: TestPeer, { leaves }: File): boolean {
+  function stores(peer: SpawnedPeer, { leaves }: File): boolean {
     const blocks = isKubo(peer)
       ? kuboFiles().map((file) => readFileSync(file))
       : packedBlocks(nodeOf(peer)).map(({ bytes }) => bytes)
     return leaves.every((leaf) => blocks.some((block) => block.equals(leaf)))
   }
 
-  function flipBit(peer: TestPeer, file: File, number = 1): void {
+  function flipBit(peer: SpawnedPeer, file: File, number = 1): void {
     const leaf = file.leaves[number] ?? Buffer.of()
     if (isKubo(peer)) {
       for (const path of kuboFiles()) {
@@ -64,7 +64,7 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
     expect(stores(peer, file)).toBe(false)
   }
 
-  async function add(name: string, only?: TestPeer): Promise<File> {
+  async function add(name: string, only?: SpawnedPeer): Promise<File> {
     const path = join(cluster.directory, name)
     const bytes = Buffer.from(bytesOf(name, LEAVES * LEAF_BYTES))
     writeFileSync(path, bytes)
@@ -77,27 +77,27 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
     return file
   }
 
-  async function statusOn(peer: TestPeer, { cid }: File): Promise<Status | undefined> {
+  async function statusOn(peer: SpawnedPeer, { cid }: File): Promise<Status | undefined> {
     const info = (await (await cluster.peer(1).fetch(`/pins/${cid}`)).json()) as { peer_map: Record<string, Status> }
     return Object.values(info.peer_map).find(({ peername }) => peername === peer.name)
   }
 
-  async function becomes(peer: TestPeer, file: File, state: string): Promise<void> {
+  async function becomes(peer: SpawnedPeer, file: File, state: string): Promise<void> {
     await until(`the copy on ${peer.name} is ${state}`, async () => (await statusOn(peer, file))?.copy?.state === state)
   }
 
-  async function expectHealed(peer: TestPeer, file: File): Promise<void> {
+  async function expectHealed(peer: SpawnedPeer, file: File): Promise<void> {
     await until(`${peer.name} stores the file`, async () => stores(peer, file))
     await becomes(peer, file, 'complete')
   }
 
-  async function metric(peer: TestPeer, name: string): Promise<number> {
+  async function metric(peer: SpawnedPeer, name: string): Promise<number> {
     const lines = (await (await peer.fetch('/metrics')).text()).split('\n')
     return Number(lines.find((line) => line.startsWith(`${name} `))?.slice(name.length))
   }
 
   /** Changes the files of the node while it is stopped. Only a built-in node stops with its peer. */
-  async function whileStopped(peer: TestPeer, change: () => void): Promise<void> {
+  async function whileStopped(peer: SpawnedPeer, change: () => void): Promise<void> {
     await (isKubo(peer) ? kubo : peer).stop()
     change()
     await (isKubo(peer) ? kubo.resume() : peer.start())

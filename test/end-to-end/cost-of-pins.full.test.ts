@@ -8,7 +8,14 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { cidOf, inlineCidOf, ipfsNodeOf, TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
+import {
+  cidOf,
+  inlineCidOf,
+  ipfsNodeOf,
+  SpawnedCluster,
+  type SpawnedPeer,
+  until,
+} from '../support/processes/spawned-cluster.ts'
 import { checkAbility, hasTools, isRoot } from '../support/tools.ts'
 
 const canTrace =
@@ -28,12 +35,12 @@ const KINDS = {
 type Counts = Record<keyof typeof KINDS, number>
 
 describe.runIf(canTrace)('the work for each pin on a follower and its IPFS node (N=3)', () => {
-  let cluster: TestCluster
-  let holder: TestPeer
-  let follower: TestPeer
+  let cluster: SpawnedCluster
+  let holder: SpawnedPeer
+  let follower: SpawnedPeer
   let total = 0
   beforeAll(async () => {
-    cluster = await TestCluster.of(3)
+    cluster = await SpawnedCluster.of(3)
     holder = await cluster.leader()
     follower = await cluster.follower()
     await pinTogether(await storeBlocks(3)) // opens the lasting connections

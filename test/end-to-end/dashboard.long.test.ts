@@ -8,18 +8,18 @@ import type { Browser, Page, Route } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
 import { complaintsOf, expectAccessible, hasBrowser, launchBrowser } from '../support/processes/browser.ts'
-import { cidOf, TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
+import { cidOf, SpawnedCluster, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
 describe.skipIf(!hasBrowser)(`the web page${!hasBrowser ? ' (skipped: chromium is missing)' : ''}`, () => {
-  let cluster: TestCluster
+  let cluster: SpawnedCluster
   let browser: Browser
-  let peer: TestPeer
+  let peer: SpawnedPeer
   let page: Page
   let token: string
   let complaints: string[]
 
   beforeAll(async () => {
-    cluster = await TestCluster.of(3)
+    cluster = await SpawnedCluster.of(3)
     peer = await cluster.follower()
     browser = await launchBrowser()
   })
@@ -186,7 +186,7 @@ describe.skipIf(!hasBrowser)(`the web page${!hasBrowser ? ' (skipped: chromium i
   })
 
   it('is red while a pin is only on a machine that may be away and is off', async () => {
-    const attic = cluster.peers.find((each) => each !== peer) as TestPeer
+    const attic = cluster.peers.find((each) => each !== peer) as SpawnedPeer
     const thesis = join(cluster.directoryOf('files'), 'thesis')
     mkdirSync(join(thesis, '..'), { recursive: true })
     writeFileSync(thesis, 'the only copy')

@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { inlineCidOf, TestCluster, type TestPeer } from '../support/processes/harness.ts'
+import { inlineCidOf, SpawnedCluster, type SpawnedPeer } from '../support/processes/spawned-cluster.ts'
 
 /** The date of each pin in a list, in Unix milliseconds, by CID. */
 function datesIn(text: string): Record<string, number> {
@@ -12,11 +12,11 @@ function datesIn(text: string): Record<string, number> {
 }
 
 describe('the dates of pins (N=1)', () => {
-  let cluster: TestCluster
-  let peer: TestPeer
+  let cluster: SpawnedCluster
+  let peer: SpawnedPeer
 
   beforeAll(async () => {
-    cluster = await TestCluster.of(1)
+    cluster = await SpawnedCluster.of(1)
     peer = cluster.peer(1)
   })
   afterAll(() => cluster[Symbol.asyncDispose]())

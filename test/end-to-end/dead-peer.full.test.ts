@@ -2,31 +2,31 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
-import { cidOf, TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
+import { cidOf, SpawnedCluster, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
 /**
  * Kills the peer.
  *
  * @returns the others.
  */
-async function kill(cluster: TestCluster, dead: TestPeer): Promise<readonly [TestPeer, TestPeer]> {
+async function kill(cluster: SpawnedCluster, dead: SpawnedPeer): Promise<readonly [SpawnedPeer, SpawnedPeer]> {
   await dead.kill()
-  return cluster.peers.filter((peer) => peer !== dead) as [TestPeer, TestPeer]
+  return cluster.peers.filter((peer) => peer !== dead) as [SpawnedPeer, SpawnedPeer]
 }
 
 /** Pins a CID that nobody has, and waits until its peers look for it. */
-async function pinUnknown(peer: TestPeer, text: string, ...options: readonly string[]): Promise<void> {
+async function pinUnknown(peer: SpawnedPeer, text: string, ...options: readonly string[]): Promise<void> {
   await peer.must('pin', 'add', cidOf(text), '--no-status', ...options)
   await until('the search has begun', async () =>
     Object.values(await peer.statuses(cidOf(text))).every((status) => /^(pinning|pin_error|remote)$/u.test(status)),
   )
 }
 
-const onlyOn = ({ name }: TestPeer): readonly string[] => ['--replication', '1', '--allocations', name]
+const onlyOn = ({ name }: SpawnedPeer): readonly string[] => ['--replication', '1', '--allocations', name]
 
 describe('pinset peers rm of a dead peer (N=3)', () => {
   it('removes a follower, although CIDs that nobody has were pinned before and after its death', async () => {
-    await using cluster = await TestCluster.of(3)
+    await using cluster = await SpawnedCluster.of(3)
     const dead = await cluster.follower()
     const leader = await cluster.leader()
     await pinUnknown(leader, 'before')
@@ -44,7 +44,7 @@ describe('pinset peers rm of a dead peer (N=3)', () => {
   })
 
   it('names only the pins that the former leader may have, also after all others have restarted', async () => {
-    await using cluster = await TestCluster.of(3)
+    await using cluster = await SpawnedCluster.of(3)
     const dead = await cluster.leader()
     const { peerId } = dead.runFile
     const path = join(cluster.directory, 'diary')

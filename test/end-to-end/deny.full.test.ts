@@ -10,16 +10,16 @@ import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
+import { writeFiles } from '../support/processes/sample-files.ts'
 import {
   callProxy,
   cidOf,
   connectNodeTo,
   ipfsNodeOf,
-  TestCluster,
-  type TestPeer,
+  SpawnedCluster,
+  type SpawnedPeer,
   until,
-} from '../support/processes/harness.ts'
-import { writeFiles } from '../support/processes/sample-files.ts'
+} from '../support/processes/spawned-cluster.ts'
 
 const asRaw = (cid: string): string => CID.createV1(0x55, CID.parse(cid).multihash).toString()
 const legacy = (cid: string, path = ''): string => `//${hash('sha256', `${CID.parse(cid).toV1().toString()}/${path}`)}`
@@ -40,12 +40,12 @@ async function visit(url: string, headers: Record<string, string> = {}): Promise
 
 describe.skipIf(!hasKubo)('pinset deny, with the built-in node and with a Kubo (N=2)', () => {
   const stack = new AsyncDisposableStack()
-  let cluster: TestCluster
+  let cluster: SpawnedCluster
   let outsider: TestKubo
-  let a: TestPeer
-  let b: TestPeer
+  let a: SpawnedPeer
+  let b: SpawnedPeer
 
-  const get = (peer: TestPeer, path: string) => visit(`${peer.runFile.gateway}/ipfs/${path}`)
+  const get = (peer: SpawnedPeer, path: string) => visit(`${peer.runFile.gateway}/ipfs/${path}`)
   const becomes = (status: number, path: string, peers = [a, b]) =>
     Promise.all(
       peers.map((peer) =>
@@ -74,7 +74,7 @@ describe.skipIf(!hasKubo)('pinset deny, with the built-in node and with a Kubo (
   beforeAll(async () => {
     outsider = stack.use(await TestKubo.start())
     const kubo = stack.use(await TestKubo.start())
-    cluster = stack.use(new TestCluster())
+    cluster = stack.use(new SpawnedCluster())
     a = await cluster.add()
     b = await cluster.add(['--join', (await a.must('invite')).trim(), '--ipfs', await kubo.url()])
   })

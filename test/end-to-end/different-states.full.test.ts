@@ -8,12 +8,12 @@ import { gunzipSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
 
 import { StateDigest } from '../../packages/replica/src/state/digests.ts'
-import { cidOf, PinsetCluster, TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
+import { cidOf, PinsetCluster, SpawnedCluster, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
 const LINEARIZABLE = '/allocations?consistency=linearizable'
 
 /** Leaves the state of a stopped peer as if its release had ignored all commands about users. */
-async function dropUsers({ directory }: TestPeer): Promise<void> {
+async function dropUsers({ directory }: SpawnedPeer): Promise<void> {
   const storage = await openStorage(new LevelEnvironment(directory))
   try {
     await using snapshot = await storage.state.snapshot()
@@ -30,7 +30,7 @@ async function dropUsers({ directory }: TestPeer): Promise<void> {
 }
 
 /** Afterwards only the first peer has the user `builder`. Returns its token. */
-async function splitStates(cluster: TestCluster): Promise<string> {
+async function splitStates(cluster: SpawnedCluster): Promise<string> {
   const token = (await cluster.peer(1).must('users', 'add', 'builder')).trim()
   await cluster.agree()
   await Promise.all(cluster.peers.map((peer) => peer.stop()))
@@ -39,7 +39,7 @@ async function splitStates(cluster: TestCluster): Promise<string> {
   return token
 }
 
-async function untilOutvoted(peer: TestPeer): Promise<void> {
+async function untilOutvoted(peer: SpawnedPeer): Promise<void> {
   await until('the status names the command', async () =>
     /verify\s+--replace/u.test((await peer.cli('cluster', 'status')).stdout),
   )
@@ -98,7 +98,7 @@ describe('peers with different states', () => {
   })
 
   it('two voters show the difference and refuse linearizable reads, until one gives up its vote', async () => {
-    await using cluster = await TestCluster.of(2)
+    await using cluster = await SpawnedCluster.of(2)
     const [kept, other] = [cluster.peer(1), cluster.peer(2)]
     const token = await splitStates(cluster)
 

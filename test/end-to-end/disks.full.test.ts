@@ -6,17 +6,17 @@ import { describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
 import { expectAccessible, hasBrowser, launchBrowser } from '../support/processes/browser.ts'
-import { cidOf, TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
+import { cidOf, SpawnedCluster, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
 /** @returns the notes of `pinset add`. */
-async function add(cluster: TestCluster, peer: TestPeer, name: string): Promise<string> {
+async function add(cluster: SpawnedCluster, peer: SpawnedPeer, name: string): Promise<string> {
   writeFileSync(join(cluster.directory, name), name)
   const { code, stderr } = await peer.cli('add', join(cluster.directory, name))
   expect(code, stderr).toBe(0)
   return stderr
 }
 
-async function onPage(peer: TestPeer, look: (page: Page) => Promise<void>): Promise<void> {
+async function onPage(peer: SpawnedPeer, look: (page: Page) => Promise<void>): Promise<void> {
   if (!hasBrowser) return
   await using browser = await launchBrowser()
   const page = await browser.newPage()
@@ -28,7 +28,7 @@ async function onPage(peer: TestPeer, look: (page: Page) => Promise<void>): Prom
 describe.skipIf(!hasKubo)('two peers on one Kubo', () => {
   it('have one copy together, and everything warns about it', async () => {
     await using kubo = await TestKubo.start()
-    await using cluster = new TestCluster()
+    await using cluster = new SpawnedCluster()
     const first = await cluster.add(['--ipfs', kubo.socket])
     await cluster.add(['--join', (await first.must('invite')).trim(), '--ipfs', kubo.socket])
     await cluster.allVoters(2)
@@ -49,7 +49,7 @@ describe.skipIf(!hasKubo)('two peers on one Kubo', () => {
 
 describe('a NAS with a laptop that is away', () => {
   it('counts only the copy of the NAS, also after a restart, and reports no loss', async () => {
-    await using cluster = new TestCluster()
+    await using cluster = new SpawnedCluster()
     const nas = await cluster.add()
     const laptop = await cluster.add(['--join', (await nas.must('invite', '--may-be-away')).trim()])
     await until('the laptop has joined', async () => (await laptop.cli('status', '--wait')).code === 0)

@@ -6,14 +6,14 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { bytesOf, cidOf, must, TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
 import { writeFiles } from '../support/processes/sample-files.ts'
+import { bytesOf, cidOf, must, SpawnedCluster, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
-const clientOf = ({ directory, runFile }: TestPeer): PinsetClient =>
+const clientOf = ({ directory, runFile }: SpawnedPeer): PinsetClient =>
   createClient({ url: runFile.api, token: readFileSync(join(directory, 'local.token'), 'utf8').trim() })
 
 /** The text of the page. Null: an error. */
-function visit(peer: TestPeer, host: string, path = '/'): Promise<string | null> {
+function visit(peer: SpawnedPeer, host: string, path = '/'): Promise<string | null> {
   return new Promise((resolve, reject) => {
     const options = { headers: { host }, agent: false, signal: AbortSignal.timeout(30_000) }
     get(`${peer.runFile.gateway}${path}`, options, (response) => {
@@ -22,23 +22,23 @@ function visit(peer: TestPeer, host: string, path = '/'): Promise<string | null>
   })
 }
 
-async function allServe(peers: readonly TestPeer[], host: string, page: string | null): Promise<void> {
+async function allServe(peers: readonly SpawnedPeer[], host: string, page: string | null): Promise<void> {
   for (const peer of peers) {
     await until(`${peer.name} serves ${page} at ${host}`, async () => (await visit(peer, host)) === page)
   }
 }
 
 describe('domains on three peers', () => {
-  let cluster: TestCluster
+  let cluster: SpawnedCluster
   beforeAll(async () => {
-    cluster = await TestCluster.of(3)
+    cluster = await SpawnedCluster.of(3)
     // So one peer serves each version without a copy of its own.
     await cluster.peer(1).must('cluster', 'set', 'replication', '2')
   })
   afterAll(() => cluster[Symbol.asyncDispose]())
 
   /** Adds a version whose home page has this text, and waits for both copies. */
-  async function deploy(peer: TestPeer, name: string, page: string, more: object = {}): Promise<void> {
+  async function deploy(peer: SpawnedPeer, name: string, page: string, more: object = {}): Promise<void> {
     const files = [{ path: 'dist/index.html', content: page }]
     const root = (await clientOf(peer).add(files, { pin: { name, ...more } })).at(-1)
     await until(`two peers have ${page}`, async () => {
@@ -123,7 +123,7 @@ describe('domains on three peers', () => {
       for await (const each of client.requests({ name: 'site', consistency: 'linearizable' })) all.push(each)
       return all
     }
-    const steps: Readonly<Record<string, (peer: TestPeer, number: number) => Promise<void>>> = {
+    const steps: Readonly<Record<string, (peer: SpawnedPeer, number: number) => Promise<void>>> = {
       async publish(peer) {
         await clientOf(peer).publish('site', { domain: 'site.test' })
         isNamePublic = true
@@ -216,7 +216,7 @@ describe('domains on three peers', () => {
   })
 
   it('a peer that was off catches up before it serves a site that became private', async () => {
-    const [peer, away] = cluster.peers as [TestPeer, TestPeer]
+    const [peer, away] = cluster.peers as [SpawnedPeer, SpawnedPeer]
     await deploy(peer, 'news', 'wrong', { userAllocations: [away.runFile.peerId] })
     await clientOf(peer).publish('news', { domain: 'news.test' })
     await allServe([away], 'news.test', 'wrong')
@@ -232,7 +232,7 @@ describe('domains on three peers', () => {
   })
 
   it('a site outlives its uploader, the quorum, a crash and a recovery', async () => {
-    const [uploader, holder, other] = cluster.peers as [TestPeer, TestPeer, TestPeer]
+    const [uploader, holder, other] = cluster.peers as [SpawnedPeer, SpawnedPeer, SpawnedPeer]
     const userAllocations = [uploader, holder].map(({ runFile }) => runFile.peerId)
     await deploy(uploader, 'docs', 'safe', { userAllocations })
     await clientOf(uploader).publish('docs', { domain: 'docs.test' })

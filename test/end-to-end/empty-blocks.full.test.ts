@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
-import { TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
+import { SpawnedCluster, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
 const WAIT_MS = 20_000
 
@@ -31,7 +31,7 @@ function createCar(roots: CID[], blocks: readonly Block[]): Buffer {
 
 describe.for(['the built-in node', ...(hasKubo ? ['Kubo'] : [])])('empty blocks with %s', (node) => {
   const stack = new AsyncDisposableStack()
-  let peer: TestPeer
+  let peer: SpawnedPeer
 
   async function post(path: string, body: FormData | null = null): Promise<void> {
     const response = await peer.fetch(path, { method: 'POST', body })
@@ -51,7 +51,7 @@ describe.for(['the built-in node', ...(hasKubo ? ['Kubo'] : [])])('empty blocks 
 
   beforeAll(async () => {
     const kubo = node === 'Kubo' ? stack.use(await TestKubo.start()) : undefined
-    peer = await stack.use(new TestCluster()).add(kubo === undefined ? [] : ['--ipfs', kubo.socket])
+    peer = await stack.use(new SpawnedCluster()).add(kubo === undefined ? [] : ['--ipfs', kubo.socket])
   })
   afterAll(() => stack.disposeAsync())
 

@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { describe, expect, it } from 'vitest'
 
-import { TestCluster } from '../support/processes/harness.ts'
 import { REPOSITORY } from '../support/processes/pages.ts'
+import { SpawnedCluster } from '../support/processes/spawned-cluster.ts'
 
 const EXAMPLES = join(REPOSITORY, 'examples')
 /** The CID that `ipfs add` prints for these bytes. */
@@ -25,7 +25,7 @@ describe('examples', () => {
   })
 
   it('client.ts adds, reads and unpins a file', async () => {
-    await using cluster = new TestCluster()
+    await using cluster = new SpawnedCluster()
     const peer = await cluster.add()
     expect(await run('client.ts', cluster.directory, { PINSET_API: peer.runFile.api })).toBe(
       `${ADDED}pinned greeting\ncontent: "hello\\n"\nunpinned\n`,
@@ -33,7 +33,7 @@ describe('examples', () => {
   })
 
   it('embed-peer.ts adds a file, and can run again', async () => {
-    await using cluster = new TestCluster()
+    await using cluster = new SpawnedCluster()
     expect(await run('embed-peer.ts', cluster.directory)).toBe(ADDED)
     expect(await run('embed-peer.ts', cluster.directory)).toBe(ADDED)
   })

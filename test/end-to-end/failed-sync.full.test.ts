@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { expectAllHold } from '../support/processes/acknowledged-pins.ts'
-import { cidOf, PinsetCluster, type TestPeer, until } from '../support/processes/harness.ts'
+import { cidOf, PinsetCluster, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 import { checkAbility, hasTools, isRoot } from '../support/tools.ts'
 
 const canTrace =
@@ -13,7 +13,7 @@ const canTrace =
   checkAbility('failed syncs', isRoot && spawnSync('strace', ['true']).status === 0, 'strace cannot attach to a peer')
 
 /** Lets the syncs of the present files of the Raft logs fail, until the result is called. */
-async function failSyncs(peers: readonly TestPeer[]): Promise<() => Promise<void>> {
+async function failSyncs(peers: readonly SpawnedPeer[]): Promise<() => Promise<void>> {
   const targets = peers.flatMap(({ pid, directory }) => {
     const log = join(directory, 'consensus', 'log')
     const paths = readdirSync(log).flatMap((name) => (name.endsWith('.log') ? ['-P', join(log, name)] : []))

@@ -11,8 +11,8 @@ import { type Operation, partitionByKey, Recorder } from '../simulation/lineariz
 import { findRevisionOutOfOrder } from '../simulation/linearizability/revision-order.ts'
 import { expectAllHold, streamOfPins } from '../support/processes/acknowledged-pins.ts'
 import { EventWatcher } from '../support/processes/event-watcher.ts'
-import { cidOf, PinsetCluster, TestPeer, until } from '../support/processes/harness.ts'
 import { Register } from '../support/processes/registers.ts'
+import { cidOf, PinsetCluster, SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
 let cluster: PinsetCluster
 
@@ -129,7 +129,7 @@ describe('fault: repeated kill -9 (N=3, one or two peers at a time)', () => {
   })
 })
 
-async function namesOn(peer: TestPeer): Promise<ReadonlyMap<string, string>> {
+async function namesOn(peer: SpawnedPeer): Promise<ReadonlyMap<string, string>> {
   const names = new Map<string, string>()
   for await (const { cid, name } of createClient({ url: peer.runFile.api }).pins()) names.set(cid.toString(), name)
   return names
@@ -186,7 +186,7 @@ describe('fault: two processes run with copies of one data directory (N=3, follo
     const original = await cluster.follower()
     const others = cluster.peers.filter((peer) => peer !== original)
     await original.stop()
-    const clone = new TestPeer('clone', cluster.directoryOf('clone'))
+    const clone = new SpawnedPeer('clone', cluster.directoryOf('clone'))
     cpSync(original.directory, clone.directory, { recursive: true })
     rmSync(join(clone.directory, 'ports.json')) // Both processes run on this machine, so the copy needs other ports.
     cluster.peers.push(clone)
@@ -217,7 +217,7 @@ describe('fault: copies of all machines are started (N=3)', () => {
     const originals = cluster.peers.slice(0, 3)
     await Promise.all(originals.map((peer) => peer.stop()))
     const copies = originals.map(({ name, directory }) => {
-      const copy = new TestPeer(`copy of ${name}`, `${directory}-copy`)
+      const copy = new SpawnedPeer(`copy of ${name}`, `${directory}-copy`)
       cpSync(directory, copy.directory, { recursive: true })
       rmSync(join(copy.directory, 'ports.json'))
       return copy
@@ -238,7 +238,7 @@ describe('fault: copies of all machines are started (N=3)', () => {
     expect(await copies[0]?.must('cluster', 'status')).toContain('Stop this process')
 
     const crashed = await cluster.follower(originals)
-    const restartedCopy = copies.at(originals.indexOf(crashed)) as TestPeer
+    const restartedCopy = copies.at(originals.indexOf(crashed)) as SpawnedPeer
     await restartedCopy.stop()
     await restartedCopy.start()
     expect((await restartedCopy.cluster()).role).toBe('halted')

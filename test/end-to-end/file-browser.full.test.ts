@@ -32,8 +32,8 @@ import {
   WAIT,
   write,
 } from '../support/processes/files-page.ts'
-import { bytesOf, cidOf } from '../support/processes/harness.ts'
 import { silence, video } from '../support/processes/sample-files.ts'
+import { bytesOf, cidOf } from '../support/processes/spawned-cluster.ts'
 
 /** Tells whether it runs, and in which origin. */
 const SCRIPT = '<script>document.title = "ran in " + origin</script>'

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
-import { bytesOf, cidOf, TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
+import { bytesOf, cidOf, SpawnedCluster, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
 const BYTES = 600_000
 
@@ -20,7 +20,7 @@ async function addAndAnnounce(kubo: TestKubo, seed: string): Promise<string> {
 
 describe.skipIf(!hasKubo)('content of a Kubo node outside of the cluster (N=3)', () => {
   const stack = new AsyncDisposableStack()
-  let cluster: TestCluster
+  let cluster: SpawnedCluster
   let allocatedPeer: TestKubo
   /** No routing server knows this node. */
   let user: TestKubo
@@ -30,13 +30,13 @@ describe.skipIf(!hasKubo)('content of a Kubo node outside of the cluster (N=3)',
     allocatedPeer = stack.use(await TestKubo.start({ dht: await server.address() }))
     user = stack.use(await TestKubo.start())
     const routing = [await server.gateway()]
-    const setRouting = ({ directory }: TestPeer): void => {
+    const setRouting = ({ directory }: SpawnedPeer): void => {
       const path = join(directory, 'config.json')
       const config = JSON.parse(readFileSync(path, 'utf8')) as { readonly ipfs: object }
       expect(config.ipfs).toMatchObject({ routing: [] })
       writeFileSync(path, JSON.stringify({ ...config, ipfs: { ...config.ipfs, routing } }))
     }
-    cluster = stack.use(new TestCluster())
+    cluster = stack.use(new SpawnedCluster())
     await cluster.add(undefined, setRouting)
     await Promise.all([cluster.add(undefined, setRouting), cluster.add(undefined, setRouting)])
     await cluster.allVoters(3)

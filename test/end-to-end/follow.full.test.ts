@@ -7,18 +7,18 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { serve } from '../../packages/sources/test/web-server.ts'
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
-import { cidOf, TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
+import { cidOf, SpawnedCluster, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
-let cluster: TestCluster
+let cluster: SpawnedCluster
 
 beforeAll(async () => {
-  cluster = await TestCluster.of(3)
+  cluster = await SpawnedCluster.of(3)
 })
 afterAll(async () => {
   await cluster[Symbol.asyncDispose]()
 })
 
-const running = (): TestPeer[] => cluster.peers.filter(({ isReady }) => isReady)
+const running = (): SpawnedPeer[] => cluster.peers.filter(({ isReady }) => isReady)
 const client = (peer = running()[0] ?? cluster.peer(1)): PinsetClient => peer.client
 const requests = (filters: { name?: string; owner: string }): Promise<ListedRequest[]> =>
   Array.fromAsync(client().requests({ ...filters, consistency: 'linearizable' }))
@@ -186,7 +186,7 @@ describe('pinset follow', () => {
   })
 
   it('copies private content of another Pinset with a token for reading, and only the changes of a new version', async () => {
-    await using other = await TestCluster.of(1)
+    await using other = await SpawnedCluster.of(1)
     const home = other.peer(1)
     const folder = join(other.directory, 'album')
     mkdirSync(folder)

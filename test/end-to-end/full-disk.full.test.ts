@@ -12,10 +12,10 @@ import {
   inlineCidOf,
   ipfsNodeOf,
   pinset,
-  TestCluster,
-  TestPeer,
+  SpawnedCluster,
+  SpawnedPeer,
   until,
-} from '../support/processes/harness.ts'
+} from '../support/processes/spawned-cluster.ts'
 import { checkAbility, hasTools, isRoot } from '../support/tools.ts'
 
 const MEGABYTE = 1 << 20
@@ -52,7 +52,7 @@ const MOVE_TO_SMALL_DISK = `
   exec "$@"`
 
 /** A peer whose databases and IPFS node are on a small disk. */
-class SmallDiskPeer extends TestPeer {
+class SmallDiskPeer extends SpawnedPeer {
   constructor(name: string, directory: string) {
     const host: Host = {
       initArguments: ['--listen', '/ip4/127.0.0.1/tcp/0', '--api', '127.0.0.1:0'],
@@ -66,8 +66,8 @@ class SmallDiskPeer extends TestPeer {
   }
 }
 
-class SmallDiskCluster extends TestCluster {
-  protected override createPeer(name: string): TestPeer {
+class SmallDiskCluster extends SpawnedCluster {
+  protected override createPeer(name: string): SpawnedPeer {
     return new SmallDiskPeer(name, this.directoryOf(name))
   }
 }
@@ -86,7 +86,7 @@ it.skipIf(!canMount)('content leaves room for a second state', async () => {
 })
 
 it.skipIf(!canMount)('`pinset init` on a full disk says what to do', async () => {
-  await using cluster = new TestCluster()
+  await using cluster = new SpawnedCluster()
   const host: Host = {
     initArguments: [],
     spawn: (...call) => spawnOnDisk(cluster.directory, '4k', call),
@@ -142,17 +142,17 @@ describe.skipIf(!canMount)('a peer whose disk is full', () => {
 })
 
 /** The path of a file on the small disk, from outside. */
-function onDisk(peer: TestPeer, ...names: string[]): string {
+function onDisk(peer: SpawnedPeer, ...names: string[]): string {
   return `/proc/${peer.pid}/root${join(peer.directory, 'ipfs', ...names)}`
 }
 
-function freeBytes(peer: TestPeer): number {
+function freeBytes(peer: SpawnedPeer): number {
   const { bavail, bsize } = statfsSync(onDisk(peer))
   return bavail * bsize
 }
 
 /** Uses the last byte of the disk, as another program may. */
-function fill(peer: TestPeer): void {
+function fill(peer: SpawnedPeer): void {
   const filler = onDisk(peer, 'filler')
   expect(() => {
     while (freeBytes(peer) >= MEGABYTE) appendFileSync(filler, Buffer.alloc(MEGABYTE))

@@ -9,7 +9,7 @@ import { leaf, parent } from '../../packages/ipfs-connector/test/conformance/blo
 import { carOf } from '../../packages/ipfs-connector/test/samples.ts'
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
 import { packedBlocks, rot } from '../support/pack-files.ts'
-import { TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
+import { SpawnedCluster, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
 interface Folder {
   readonly root: Block
@@ -25,7 +25,7 @@ function createFolders(count: number, fileBytes = 1000): Folder[] {
   })
 }
 
-async function post(peer: TestPeer, path: string, body: string | FormData = ''): Promise<string> {
+async function post(peer: SpawnedPeer, path: string, body: string | FormData = ''): Promise<string> {
   const response = await peer.fetch(path, { method: 'POST', body })
   const text = await response.text()
   if (!response.ok || /"error":"[^"]/u.test(text)) {
@@ -34,28 +34,28 @@ async function post(peer: TestPeer, path: string, body: string | FormData = ''):
   return text
 }
 
-async function store(peer: TestPeer, blocks: readonly Block[]): Promise<void> {
+async function store(peer: SpawnedPeer, blocks: readonly Block[]): Promise<void> {
   const body = new FormData()
   body.append('file', new Blob([new Uint8Array(carOf([], blocks))]), 'blocks.car')
   await post(peer, '/add?format=car&no-pin=true&stream-channels=false', body)
 }
 
-async function pin(peer: TestPeer, roots: readonly Block[], query = ''): Promise<void> {
+async function pin(peer: SpawnedPeer, roots: readonly Block[], query = ''): Promise<void> {
   await post(peer, `/pins?${query}`, roots.map(({ cid }) => cid.toString()).join('\n'))
 }
 
-async function collect(peer: TestPeer): Promise<void> {
+async function collect(peer: SpawnedPeer): Promise<void> {
   await post(peer, '/ipfs/gc?local=true')
 }
 
-function countOnDisk(peer: TestPeer, blocks: readonly Block[]): number {
+function countOnDisk(peer: SpawnedPeer, blocks: readonly Block[]): number {
   const sound = packedBlocks(join(peer.directory, 'ipfs')).filter(({ isSound }) => isSound)
   const cids = new Set(sound.map(({ cid }) => cid.toString()))
   return blocks.filter(({ cid }) => cids.has(cid.toString())).length
 }
 
 it('keeps the sound files that two peers have fetched from a damaged peer', async () => {
-  await using cluster = await TestCluster.of(1)
+  await using cluster = await SpawnedCluster.of(1)
   const first = cluster.peer(1)
   // Smaller folders would share one fetch, which protects them all while it runs.
   const folders = createFolders(40, 8000)
@@ -81,7 +81,7 @@ it('keeps the sound files that two peers have fetched from a damaged peer', asyn
 })
 
 it('keeps 300 incomplete pins in a full store and after a crash, until they are removed', async () => {
-  await using cluster = await TestCluster.of(1)
+  await using cluster = await SpawnedCluster.of(1)
   const peer = cluster.peer(1)
   const folders = createFolders(300)
   const roots = folders.map(({ root }) => root)
@@ -101,7 +101,7 @@ it('keeps 300 incomplete pins in a full store and after a crash, until they are 
 })
 
 it('keeps the sound files of a damaged pin whose rest does not fit, until another peer has all of it', async () => {
-  await using cluster = await TestCluster.of(1)
+  await using cluster = await SpawnedCluster.of(1)
   const first = cluster.peer(1)
   const [{ sound }] = createFolders(1, 50_000) as [Folder]
   const lost = [leaf(900_000), leaf(900_000)]
@@ -136,7 +136,7 @@ it('keeps the sound files of a damaged pin whose rest does not fit, until anothe
 })
 
 it('keeps content that is pinned during the sweep', async () => {
-  await using cluster = await TestCluster.of(1)
+  await using cluster = await SpawnedCluster.of(1)
   const peer = cluster.peer(1)
   const blocks = Array.from({ length: 20_000 }, () => leaf(16))
   await store(peer, blocks)
@@ -162,7 +162,7 @@ it('keeps content that is pinned during the sweep', async () => {
 })
 
 it('keeps the content of a pin for another peer, until that peer has it', async () => {
-  await using cluster = await TestCluster.of(2)
+  await using cluster = await SpawnedCluster.of(2)
   const [peer, holder] = [cluster.peer(1), cluster.peer(2)]
   const [{ root, sound, lost }] = createFolders(1) as [Folder]
   await store(peer, [root, ...sound])
@@ -177,7 +177,7 @@ it('keeps the content of a pin for another peer, until that peer has it', async 
 
 it.skipIf(!hasKubo)('lets a Kubo collect while a pin waits for a block, and then continues the pin', async () => {
   await using kubo = await TestKubo.start()
-  await using cluster = new TestCluster()
+  await using cluster = new SpawnedCluster()
   const peer = await cluster.add(['--ipfs', await kubo.url()])
   await cluster.leader()
 

@@ -9,12 +9,12 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { Block } from '../../packages/dag/src/index.ts'
 import { carOf } from '../../packages/ipfs-connector/test/samples.ts'
 import { hasKubo, ipfs, TestKubo } from '../support/kubo/test-kubo.ts'
-import { bytesOf, cidOf, TestCluster, until } from '../support/processes/harness.ts'
+import { bytesOf, cidOf, SpawnedCluster, until } from '../support/processes/spawned-cluster.ts'
 
-let cluster: TestCluster
+let cluster: SpawnedCluster
 
 beforeAll(async () => {
-  cluster = await TestCluster.of(3)
+  cluster = await SpawnedCluster.of(3)
 })
 afterAll(() => cluster[Symbol.asyncDispose]())
 

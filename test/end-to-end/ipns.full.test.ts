@@ -7,12 +7,12 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createNameKey, startRecordServer } from '../../packages/sources/test/name-servers.ts'
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
 import { type RawResponse, send } from '../support/peers/http.ts'
-import { cidOf, inlineCidOf, TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
+import { cidOf, inlineCidOf, SpawnedCluster, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
-let cluster: TestCluster
+let cluster: SpawnedCluster
 
 beforeAll(async () => {
-  cluster = await TestCluster.of(3)
+  cluster = await SpawnedCluster.of(3)
 })
 afterAll(() => cluster[Symbol.asyncDispose]())
 
@@ -31,7 +31,7 @@ async function addSite(name: string, text: string, flags: string[] = [], peer = 
   return String(newest?.cid)
 }
 
-function untilSigned(cid: string, peer?: TestPeer): Promise<PublicationStatus> {
+function untilSigned(cid: string, peer?: SpawnedPeer): Promise<PublicationStatus> {
   const find = async () =>
     (await Array.fromAsync(client(peer).publications())).find(({ value }) => value === `/ipfs/${cid}`)
   return until(`a record has ${cid}`, find)
@@ -60,7 +60,7 @@ describe('pinset publish --ipns', () => {
   it('lets another Pinset follow with one URL, which passes the record on, and serves a name after its expiry', async () => {
     await addSite('docs', 'read me')
     const key = await publish('docs', '--ipns')
-    await using outside = await TestCluster.of(1)
+    await using outside = await SpawnedCluster.of(1)
     const peer = outside.peer(1)
     await peer.stop()
     await peer.start({ PINSET_IPFS_ROUTING: cluster.peer(1).runFile.gateway ?? '' })

@@ -11,7 +11,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { COMMANDS, KUBO_ROUTES } from '../../packages/api/src/ipfs-proxy/commands.ts'
 import { hasKubo, ipfs, TestKubo } from '../support/kubo/test-kubo.ts'
-import { bytesOf, cidOf, inlineCidOf, TestCluster } from '../support/processes/harness.ts'
+import { bytesOf, cidOf, inlineCidOf, SpawnedCluster } from '../support/processes/spawned-cluster.ts'
 
 const NODES = ['the built-in node', 'Kubo'] as const
 
@@ -144,7 +144,7 @@ describe.skipIf(!hasKubo)('the IPFS proxy', () => {
     const config = { Import: { HashFunction: 'blake3', CidVersion: 1 } }
     const [oracle, behind] = await Promise.all([TestKubo.start(), TestKubo.start({ config })])
     for (const kubo of [oracle, behind]) stack.use(kubo)
-    const [first, second] = [stack.use(new TestCluster()), stack.use(new TestCluster())]
+    const [first, second] = [stack.use(new SpawnedCluster()), stack.use(new SpawnedCluster())]
     const peers = await Promise.all([first.add([]), second.add(['--ipfs', await behind.url()])])
     urls.oracle = await oracle.url()
     for (const [index, node] of NODES.entries()) urls[node] = peers[index]?.runFile.ipfsProxy ?? ''

@@ -7,7 +7,7 @@ import { pinList, storeBlocks } from '../../benchmarks/support/http-content.ts'
 import { untilPinned } from '../../benchmarks/support/pin-systems.ts'
 import { startCountedKubo } from '../support/kubo/counted-kubo.ts'
 import { hasKubo, ipfs, TestKubo } from '../support/kubo/test-kubo.ts'
-import { bytesOf, TestCluster, until } from '../support/processes/harness.ts'
+import { bytesOf, SpawnedCluster, until } from '../support/processes/spawned-cluster.ts'
 
 const BYTES = 1_000_000
 
@@ -26,7 +26,7 @@ describe.skipIf(!hasKubo)('a peer whose Kubo needs a token (N=1)', () => {
   it('says what to do, pins with the token from a file, and never prints it', async () => {
     const authorization = { AuthSecret: 'bearer:sesame', AllowedPaths: ['/api/v0'] }
     await using kubo = await TestKubo.start({ config: { 'API.Authorizations': { pinset: authorization } } })
-    await using cluster = new TestCluster()
+    await using cluster = new SpawnedCluster()
     const peer = await cluster.add(['--ipfs', await kubo.url()])
     expect(await peer.must('id')).toContain('pinset config ipfs.authFile FILE')
     const file = join(cluster.directory, 'kubo-secret')
@@ -45,7 +45,7 @@ describe.skipIf(!hasKubo)('peers with a Kubo each (N=3)', () => {
   it('make at most four calls for each pin of a list, and read each block', async () => {
     await using stack = new AsyncDisposableStack()
     const kubos = await Promise.all([1, 2, 3].map(() => startCountedKubo(stack)))
-    const cluster = stack.use(new TestCluster())
+    const cluster = stack.use(new SpawnedCluster())
     for (const { url } of kubos) {
       const invitation = cluster.peers.length === 0 ? [] : ['--join', (await cluster.peer(1).must('invite')).trim()]
       await cluster.add([...invitation, '--ipfs', url])
@@ -75,7 +75,7 @@ describe.skipIf(!hasKubo)('peers with Kubo and with the IPFS node of Pinset (N=3
     const diary = await addAsUser(third, 'diary')
     await third.stop()
 
-    const cluster = stack.use(new TestCluster())
+    const cluster = stack.use(new SpawnedCluster())
     for (const kubo of [first, undefined, third]) {
       const [founder] = cluster.peers
       const invitation = founder === undefined ? [] : ['--join', (await founder.must('invite')).trim()]

@@ -4,16 +4,16 @@ import { randomBytes } from 'node:crypto'
 import { rmSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 
+import { delaySyncs, HANGING_MS } from '../support/processes/slow-syncs.ts'
 import {
   cidOf,
   inlineCidOf,
   ipfsNodeOf,
   PinsetCluster,
-  TestCluster,
-  TestPeer,
+  SpawnedCluster,
+  SpawnedPeer,
   until,
-} from '../support/processes/harness.ts'
-import { delaySyncs, HANGING_MS } from '../support/processes/slow-syncs.ts'
+} from '../support/processes/spawned-cluster.ts'
 import { checkAbility, hasTools, isRoot } from '../support/tools.ts'
 
 const canTrace =
@@ -36,13 +36,18 @@ const ON_FULL_DISK = `
   truncate --size=-200K /mnt/filler
   exec "$@"`
 
-async function pin(peer: TestPeer, text: string, query = ''): Promise<void> {
+async function pin(peer: SpawnedPeer, text: string, query = ''): Promise<void> {
   const response = await peer.fetch(`/pins/${inlineCidOf(text)}?${query}`, { method: 'POST' })
   const body = await response.text()
   if (!response.ok) throw new Error(body)
 }
 
-async function expectObstacle(peers: readonly TestPeer[], member: TestPeer, kind: string, text: string): Promise<void> {
+async function expectObstacle(
+  peers: readonly SpawnedPeer[],
+  member: SpawnedPeer,
+  kind: string,
+  text: string,
+): Promise<void> {
   for (const peer of peers) {
     await until(`${peer.name} knows the obstacle`, async () => {
       const { members, quorum } = await peer.client.cluster()
@@ -60,14 +65,14 @@ async function expectObstacle(peers: readonly TestPeer[], member: TestPeer, kind
   expect([ready.status, await ready.text()]).toEqual([503, expect.stringContaining(text)])
 }
 
-async function untilHealthy(cluster: TestCluster): Promise<void> {
+async function untilHealthy(cluster: SpawnedCluster): Promise<void> {
   for (const peer of cluster.peers) {
     await until('one failure is tolerated', async () => (await peer.cluster()).quorum.tolerates === 1)
   }
   await cluster.agree()
 }
 
-async function visit(peer: TestPeer, path: string): Promise<number> {
+async function visit(peer: SpawnedPeer, path: string): Promise<number> {
   const response = await fetch(`${peer.runFile.gateway}${path}`, { signal: AbortSignal.timeout(4_000) })
   await response.arrayBuffer()
   return response.status
@@ -126,7 +131,7 @@ it.runIf(canMount)('names a member whose snapshot does not fit, until it has spa
     await pin(first, `${count}`, [1, 2, 3].map((key) => `meta-${key}=${randomBytes(500).toString('hex')}`).join('&'))
   }
 
-  const full = new TestPeer(away.name, away.directory, {
+  const full = new SpawnedPeer(away.name, away.directory, {
     ...away.host,
     spawn: (command, args, options) =>
       args.includes('start')
@@ -144,7 +149,7 @@ it.runIf(canMount)('names a member whose snapshot does not fit, until it has spa
 })
 
 it('lets a gateway wait for no hanging IPFS node, and give 503 instead of 404 when it is cut off', async () => {
-  await using cluster = await TestCluster.of(2)
+  await using cluster = await SpawnedCluster.of(2)
   const [peer, other] = [cluster.peer(1), cluster.peer(2)]
   const unknown = `/ipfs/${cidOf('unknown')}`
   const known = `/ipfs/${inlineCidOf('known')}`

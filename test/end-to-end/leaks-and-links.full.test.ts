@@ -4,14 +4,14 @@ import { mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { pinset, TestCluster, type TestPeer } from '../support/processes/harness.ts'
+import { pinset, SpawnedCluster, type SpawnedPeer } from '../support/processes/spawned-cluster.ts'
 import { isWindows } from '../support/tools.ts'
 
-let cluster: TestCluster
-let peer: TestPeer
+let cluster: SpawnedCluster
+let peer: SpawnedPeer
 
 beforeAll(async () => {
-  cluster = await TestCluster.of(1)
+  cluster = await SpawnedCluster.of(1)
   peer = cluster.peer(1)
 })
 afterAll(() => cluster[Symbol.asyncDispose]())
@@ -27,7 +27,7 @@ async function add(name: string, content: string | Uint8Array = name): Promise<s
 describe('private content', () => {
   it('is not imported from the IPFS proxy', async () => {
     await add('diary')
-    await using other = await TestCluster.of(1)
+    await using other = await SpawnedCluster.of(1)
     const source = [`${peer.runFile.ipfsProxy}`, '--token-file', join(peer.directory, 'local.token')]
 
     expect((await other.peer(1).cli('state', 'import', ...source)).stderr).toContain('port 9094')

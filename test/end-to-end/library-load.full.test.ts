@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { expect, it, onTestFinished } from 'vitest'
 
-import { until } from '../support/processes/harness.ts'
+import { until } from '../support/processes/spawned-cluster.ts'
 import type { NodeSettings, Order, Report } from './notes-node.ts'
 
 /** Give a node one order at a time. Without an order, it only reports. */

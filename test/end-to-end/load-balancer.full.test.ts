@@ -8,9 +8,16 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
-import { cidOf, inlineCidOf, pinset, TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
 import { startLoadBalancer } from '../support/processes/nginx.ts'
 import { writeFiles } from '../support/processes/sample-files.ts'
+import {
+  cidOf,
+  inlineCidOf,
+  pinset,
+  SpawnedCluster,
+  type SpawnedPeer,
+  until,
+} from '../support/processes/spawned-cluster.ts'
 import { hasTools } from '../support/tools.ts'
 
 function encode(value: unknown): Block {
@@ -20,7 +27,7 @@ function encode(value: unknown): Block {
 
 describe.skipIf(!hasKubo || !hasTools('nginx')).each(['the built-in node', 'Kubo'])('a round robin with %s', (kind) => {
   const stack = new AsyncDisposableStack()
-  let cluster: TestCluster
+  let cluster: SpawnedCluster
   let token: string
   let gateway: string
 
@@ -39,8 +46,8 @@ describe.skipIf(!hasKubo || !hasTools('nginx')).each(['the built-in node', 'Kubo
     if (kind === 'Kubo') {
       while (kubos.length < 3) kubos.push(stack.use(await TestKubo.start()))
     }
-    cluster = stack.use(new TestCluster())
-    const add = async (kubo: TestKubo | undefined, ...flags: readonly string[]): Promise<TestPeer> =>
+    cluster = stack.use(new SpawnedCluster())
+    const add = async (kubo: TestKubo | undefined, ...flags: readonly string[]): Promise<SpawnedPeer> =>
       await cluster.add([...flags, ...(kubo ? ['--ipfs', await kubo.url()] : [])])
     const first = await add(kubos[0])
     token = (await first.must('users', 'add', 'ci', '--public')).trim()

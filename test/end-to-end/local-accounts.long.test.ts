@@ -8,14 +8,14 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 
 import { createCertificate } from '../../packages/ipfs-node/test/test-servers.ts'
-import { inlineCidOf, login, pinset, PinsetCluster, type TestPeer } from '../support/processes/harness.ts'
+import { inlineCidOf, login, pinset, PinsetCluster, type SpawnedPeer } from '../support/processes/spawned-cluster.ts'
 import { hasTools, isLinux } from '../support/tools.ts'
 
 const CID = inlineCidOf('local accounts')
 const NEW_ADMIN = JSON.stringify({ name: 'mallory', scope: 'admin' })
 
 let cluster: PinsetCluster
-let peer: TestPeer
+let peer: SpawnedPeer
 
 beforeAll(async () => {
   cluster = await PinsetCluster.of(1)

@@ -6,8 +6,8 @@ import { promisify, stripVTControlCharacters } from 'node:util'
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest'
 
 import { hasTerminal, TestTerminal } from '../../packages/cli/test/terminal.ts'
-import { cidOf, must, PINSET, pinset, until } from '../support/processes/harness.ts'
 import { blocksOf, compareOutput } from '../support/processes/pages.ts'
+import { cidOf, must, PINSET, pinset, until } from '../support/processes/spawned-cluster.ts'
 
 const SCRIPT = join(import.meta.dirname, '..', '..', 'scripts', 'local-cluster.ts')
 const START_TIMEOUT_MS = 120_000

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 
 import { expectAllHold, streamOfPins } from '../support/processes/acknowledged-pins.ts'
 import { flipByte } from '../support/processes/damaged-log.ts'
-import { cidOf, PinsetCluster, until } from '../support/processes/harness.ts'
+import { cidOf, PinsetCluster, until } from '../support/processes/spawned-cluster.ts'
 
 const NODE_OPTIONS = `--import=${new URL('./kill-after-rename.mjs', import.meta.url).href}`
 

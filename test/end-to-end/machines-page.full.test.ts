@@ -16,8 +16,15 @@ import type { Browser, Locator, Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
 import { complaintsOf, expectAccessible, hasBrowser, launchBrowser } from '../support/processes/browser.ts'
-import { bytesOf, cidOf, pinset, TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
 import { startNginx } from '../support/processes/nginx.ts'
+import {
+  bytesOf,
+  cidOf,
+  pinset,
+  SpawnedCluster,
+  type SpawnedPeer,
+  until,
+} from '../support/processes/spawned-cluster.ts'
 import { hasTools } from '../support/tools.ts'
 
 const GUIDE = join(import.meta.dirname, '..', '..', 'docs', 'guide', 'access.md')
@@ -25,8 +32,8 @@ const PAGE_URL = 'http://pins.test/pinset/'
 const WAIT = { timeout: 30_000 }
 
 const resources = new AsyncDisposableStack()
-let cluster: TestCluster
-let peer: TestPeer
+let cluster: SpawnedCluster
+let peer: SpawnedPeer
 let browser: Browser
 let adminToken: string
 let page: Page
@@ -44,7 +51,7 @@ const pills = (): Locator => page.getByRole('list', { name: 'Machines' }).getByR
 
 describe.skipIf(!hasBrowser || !hasTools('nginx'))('machines and users on the web page', () => {
   beforeAll(async () => {
-    cluster = resources.use(await TestCluster.of(1))
+    cluster = resources.use(await SpawnedCluster.of(1))
     peer = cluster.peer(1)
     adminToken = (await peer.must('users', 'add', 'root', '--scope', 'admin')).trim()
     browser = await launchBrowser(`--host-resolver-rules=MAP pins.test 127.0.0.1:${await startProxy()}`)

@@ -3,9 +3,9 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
-import { cidOf, PinsetCluster, type TestPeer, TestCluster, until } from '../support/processes/harness.ts'
+import { cidOf, PinsetCluster, SpawnedCluster, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
-async function pinSome(peer: TestPeer, label: string, count: number): Promise<string[]> {
+async function pinSome(peer: SpawnedPeer, label: string, count: number): Promise<string[]> {
   const cids = Array.from({ length: count }, (_, n) => cidOf(`${label} ${n}`))
   await Promise.all(
     cids.map(async (cid) => {
@@ -22,7 +22,7 @@ async function pinSome(peer: TestPeer, label: string, count: number): Promise<st
  *
  * @returns the pins that it had at that time.
  */
-async function pinsWhenVoter(newcomer: TestPeer): Promise<Set<string>> {
+async function pinsWhenVoter(newcomer: SpawnedPeer): Promise<Set<string>> {
   return until(`${newcomer.name} is a voter`, async () => {
     const { peerId, members } = await newcomer.cluster()
     return members.some((member) => member.peerId === peerId && member.suffrage === 'voter')
@@ -77,7 +77,7 @@ describe('membership: grow and shrink (N=3 to 5 and back)', () => {
     }
 
     // If one of three peers has stopped, the other two are needed.
-    const [down, asked, needed] = remaining as [TestPeer, TestPeer, TestPeer]
+    const [down, asked, needed] = remaining as [SpawnedPeer, SpawnedPeer, SpawnedPeer]
     await down.stop()
     await until('one of three is missing', async () => {
       const { quorum } = await asked.cluster()
@@ -112,7 +112,7 @@ describe('membership: grow and shrink (N=3 to 5 and back)', () => {
     const stolen = join(cluster.directory, 'stolen')
     writeFileSync(stolen, await cluster.peer(1).must('invite'))
     const away = await cluster.follower()
-    const others = cluster.peers.filter((peer) => peer !== away) as [TestPeer, TestPeer]
+    const others = cluster.peers.filter((peer) => peer !== away) as [SpawnedPeer, SpawnedPeer]
     await away.stop()
     expect(await others[0].must('cluster', 'new-secret')).toContain(`${away.name} did not get the new one yet`)
     for (const peer of others) await peer.stop()
@@ -129,7 +129,7 @@ describe('membership: grow and shrink (N=3 to 5 and back)', () => {
   })
 
   it('a peer whose API is open to other machines can invite another peer, and both know the same users', async () => {
-    await using cluster = new TestCluster()
+    await using cluster = new SpawnedCluster()
     const first = await cluster.add(['--api', '0.0.0.0:0'])
     const file = join(cluster.directory, 'invitation')
     writeFileSync(file, await first.must('invite'))

@@ -8,9 +8,9 @@ import { openStoppedPeer } from '../../packages/peer/src/offline/stopped-peer.ts
 import { dataDirectory } from '../../packages/peer/src/repo/data-directory.ts'
 import { readIdentity } from '../../packages/peer/src/repo/keys.ts'
 import { voucherText } from '../../packages/replica/src/membership/vouchers.ts'
-import { cidOf, PinsetCluster, type TestPeer, until } from '../support/processes/harness.ts'
+import { cidOf, PinsetCluster, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
-async function addVoter(cluster: PinsetCluster, inviter: TestPeer): Promise<TestPeer> {
+async function addVoter(cluster: PinsetCluster, inviter: SpawnedPeer): Promise<SpawnedPeer> {
   const peer = await cluster.add(['--join', (await inviter.must('invite')).trim()])
   await until(`${peer.name} is a voter`, async () => {
     const { peerId, members } = await peer.cluster()
@@ -20,7 +20,7 @@ async function addVoter(cluster: PinsetCluster, inviter: TestPeer): Promise<Test
 }
 
 /** What somebody finds in the data directory of a stopped peer. */
-async function readDisk({ directory }: TestPeer) {
+async function readDisk({ directory }: SpawnedPeer) {
   await using stopped = await openStoppedPeer(directory)
   const { identity, log } = stopped.storage
   const entries = log.boot.memberships.map(({ data }) => decodeMembershipEntry(data))
@@ -31,7 +31,7 @@ async function readDisk({ directory }: TestPeer) {
 describe('a voter that missed changes of the members', () => {
   it('elects a member that it does not know', async () => {
     await using cluster = await PinsetCluster.of(3)
-    const [a, b, c] = cluster.peers as [TestPeer, TestPeer, TestPeer]
+    const [a, b, c] = cluster.peers as [SpawnedPeer, SpawnedPeer, SpawnedPeer]
     await c.stop()
     const d = await addVoter(cluster, a)
     await a.must('peers', 'rm', b.name, '--force')
@@ -47,7 +47,7 @@ describe('a voter that missed changes of the members', () => {
 
   it('refuses a removed peer, and a stranger who has the secret and the disk of that peer', async () => {
     await using cluster = await PinsetCluster.of(3)
-    const [a, b, c] = cluster.peers as [TestPeer, TestPeer, TestPeer]
+    const [a, b, c] = cluster.peers as [SpawnedPeer, SpawnedPeer, SpawnedPeer]
     const trusted = (await a.cluster()).peerId
     await a.must('peers', 'rm', b.name, '--force')
     await cluster.agree([a, c])

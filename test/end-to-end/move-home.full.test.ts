@@ -10,10 +10,10 @@ import { describe, expect, it } from 'vitest'
 import { startDnsServer } from '../../packages/sources/test/name-servers.ts'
 import { serve } from '../../packages/sources/test/web-server.ts'
 import { BINARY, hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
-import { cidOf, PINSET, TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
 import { blocksOf, Machines } from '../support/processes/pages.ts'
+import { cidOf, PINSET, SpawnedCluster, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
-const requests = (peer: TestPeer, filters = {}) =>
+const requests = (peer: SpawnedPeer, filters = {}) =>
   Array.fromAsync(createClient({ url: peer.runFile.api }).requests(filters))
 
 async function add(kubo: TestKubo, content: string | Uint8Array<ArrayBuffer>, query = ''): Promise<string> {
@@ -23,7 +23,7 @@ async function add(kubo: TestKubo, content: string | Uint8Array<ArrayBuffer>, qu
 }
 
 /** Pinset refuses to import from the pinning service of a Pinset. So this proxy drops the headers of the responses. */
-function serveAsOtherService({ runFile }: TestPeer): ReturnType<typeof serve> {
+function serveAsOtherService({ runFile }: SpawnedPeer): ReturnType<typeof serve> {
   return serve(async ({ pathname, search }, { headers: { authorization } }) => {
     const headers = authorization === undefined ? {} : { authorization }
     const response = await fetch(`${runFile.pinningService}${pathname}${search}`, { headers })
@@ -34,7 +34,7 @@ function serveAsOtherService({ runFile }: TestPeer): ReturnType<typeof serve> {
 describe.skipIf(!hasKubo)('moving pins home', () => {
   it('does what the guide and the README say', async () => {
     await using kubo = await TestKubo.start()
-    await using service = await TestCluster.of(1)
+    await using service = await SpawnedCluster.of(1)
     await using machines = new Machines()
     using dns = await startDnsServer()
     const [old, nas, box] = [service.peer(1), machines.machine('nas'), machines.machine('box')]
@@ -84,7 +84,7 @@ describe.skipIf(!hasKubo)('moving pins home', () => {
       manual: 'the manual',
       hello: 'hello world\n',
     }
-    await using restored = await TestCluster.of(1)
+    await using restored = await SpawnedCluster.of(1)
     await restored.peer(1).must('state', 'import', box.runFile.api, '--owner', 'local', '--wait')
     await box.stop()
     for (const [path, text] of Object.entries(contents)) expect(await restored.peer(1).must('cat', path)).toBe(text)
@@ -95,7 +95,7 @@ describe.skipIf(!hasKubo)('moving pins home', () => {
 
   it('resumes after a kill of the command and its peer, and changes nothing on the Kubo', async () => {
     await using kubo = await TestKubo.start()
-    await using cluster = await TestCluster.of(3)
+    await using cluster = await SpawnedCluster.of(3)
     const film = randomBytes(20 << 20)
     await add(kubo, film, 'pin-name=film')
     for (let number = 0; number < 30; number += 1) await add(kubo, `note ${number}`)
@@ -141,8 +141,8 @@ describe.skipIf(!hasKubo)('moving pins home', () => {
   })
 
   it('reads all pages of a pinning service, and keeps the pins before a failure', async () => {
-    await using service = await TestCluster.of(1)
-    await using cluster = await TestCluster.of(1)
+    await using service = await SpawnedCluster.of(1)
+    await using cluster = await SpawnedCluster.of(1)
     const [old, peer] = [service.peer(1), cluster.peer(1)]
     const empty = await peer.cli('state', 'import', old.runFile.api, '--wait')
     expect(empty).toMatchObject({ code: 2, stderr: expect.stringContaining('no pin was verified') })

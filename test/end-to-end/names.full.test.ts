@@ -4,7 +4,13 @@ import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { pinset, type RunResult, TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
+import {
+  pinset,
+  type RunResult,
+  SpawnedCluster,
+  type SpawnedPeer,
+  until,
+} from '../support/processes/spawned-cluster.ts'
 
 interface RequestJson {
   readonly cid: string
@@ -13,11 +19,11 @@ interface RequestJson {
   readonly created: string
 }
 
-let cluster: TestCluster
-let peer: TestPeer
+let cluster: SpawnedCluster
+let peer: SpawnedPeer
 
 beforeAll(async () => {
-  cluster = await TestCluster.of(2)
+  cluster = await SpawnedCluster.of(2)
   peer = cluster.peer(1)
 })
 afterAll(() => cluster[Symbol.asyncDispose]())

@@ -6,17 +6,17 @@ import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
-import { bytesOf, pinset, TestCluster, type TestPeer } from '../support/processes/harness.ts'
 import { startNginx } from '../support/processes/nginx.ts'
+import { bytesOf, pinset, SpawnedCluster, type SpawnedPeer } from '../support/processes/spawned-cluster.ts'
 import { hasTools } from '../support/tools.ts'
 
 const FILM = bytesOf('film', 3_000_000)
 
 describe.skipIf(!hasKubo || !hasTools('nginx'))('a peer behind and in front of nginx', () => {
   const resources = new AsyncDisposableStack()
-  let cluster: TestCluster
+  let cluster: SpawnedCluster
   let kubo: TestKubo
-  let peer: TestPeer
+  let peer: SpawnedPeer
   let cid: string
 
   /** @returns the path of the Unix socket at which nginx listens. */
@@ -26,7 +26,7 @@ describe.skipIf(!hasKubo || !hasTools('nginx'))('a peer behind and in front of n
   }
 
   beforeAll(async () => {
-    cluster = resources.use(new TestCluster())
+    cluster = resources.use(new SpawnedCluster())
     kubo = resources.use(await TestKubo.start())
     peer = await cluster.add(['--ipfs', await startProxy('kubo', `proxy_pass ${await kubo.url()};`)])
     writeFileSync(join(cluster.directory, 'film'), FILM)

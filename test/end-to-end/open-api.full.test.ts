@@ -2,10 +2,10 @@ import { REST, type RouteDefinition } from '@pinset/endpoints'
 import { expect, it } from 'vitest'
 
 import { responseValidator } from '../../packages/api/test/open-api-validator.ts'
-import { cidOf, TestCluster, until } from '../support/processes/harness.ts'
+import { cidOf, SpawnedCluster, until } from '../support/processes/spawned-cluster.ts'
 
 it('the JSON of a real cluster is as its OpenAPI document says', async () => {
-  await using cluster = await TestCluster.of(2)
+  await using cluster = await SpawnedCluster.of(2)
   const [peer, other] = [await cluster.leader(), await cluster.follower()]
   const problemsOf = responseValidator(await (await peer.fetch('/openapi.json')).text())
   const checked = new Set<string>()

@@ -8,7 +8,14 @@ import { writeFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { serve } from '../../packages/sources/test/web-server.ts'
-import { cidOf, inlineCidOf, login, TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
+import {
+  cidOf,
+  inlineCidOf,
+  login,
+  SpawnedCluster,
+  type SpawnedPeer,
+  until,
+} from '../support/processes/spawned-cluster.ts'
 
 const inline = (bytes: number, codec = 0x55): CID => CID.createV1(codec, Digest.create(0, new Uint8Array(bytes)))
 
@@ -17,11 +24,11 @@ const LONG_KEY = inline(76, 0x72).toString()
 const LONG_ORIGIN = `${'/dns/'.padEnd(450, 'a')}/tcp/1/p2p/12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN`
 const LONG_LINK = CID.createV0(Digest.create(0x12, new Uint8Array(33)))
 
-let cluster: TestCluster
-let peer: TestPeer
+let cluster: SpawnedCluster
+let peer: SpawnedPeer
 
 beforeAll(async () => {
-  cluster = await TestCluster.of(1)
+  cluster = await SpawnedCluster.of(1)
   peer = cluster.peer(1)
 })
 afterAll(async () => {

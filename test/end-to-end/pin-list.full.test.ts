@@ -1,14 +1,14 @@
 import { createClient } from '@pinset/client'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { cidOf, PinsetCluster, type TestPeer } from '../support/processes/harness.ts'
+import { cidOf, PinsetCluster, type SpawnedPeer } from '../support/processes/spawned-cluster.ts'
 
 const CIDS = Array.from({ length: 30_000 }, (_, n) => cidOf(`listed ${n}`))
 const LINES = Array.from({ length: 30 }, (_, n) => Buffer.from(`${CIDS.slice(n * 1000, (n + 1) * 1000).join('\n')}\n`))
 
 /** Sends the list to the peer. Calls `inTheMiddle` when more than `count` pins are recorded. */
 async function pinList(
-  peer: TestPeer,
+  peer: SpawnedPeer,
   count: number,
   inTheMiddle: () => Promise<void>,
 ): Promise<{ recorded: number; error?: unknown }> {

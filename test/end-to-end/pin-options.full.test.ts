@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { cidOf, TestCluster, type TestPeer } from '../support/processes/harness.ts'
+import { cidOf, SpawnedCluster, type SpawnedPeer } from '../support/processes/spawned-cluster.ts'
 
 interface PinJson {
   readonly cid: string
@@ -15,18 +15,18 @@ interface PinJson {
 const NEVER = '0001-01-01T00:00:00Z'
 
 /** Pins a CID that no node has. */
-async function pinWithout(peer: TestPeer, name: string, options = ''): Promise<string> {
+async function pinWithout(peer: SpawnedPeer, name: string, options = ''): Promise<string> {
   const cid = cidOf(`nobody has ${name}`)
   expect((await peer.fetch(`/pins/${cid}?${options}`, { method: 'POST' })).status).toBe(200)
   return cid
 }
 
 describe('options of pins when peers are killed (N=3)', () => {
-  let cluster: TestCluster
-  let peer: TestPeer
+  let cluster: SpawnedCluster
+  let peer: SpawnedPeer
 
   beforeAll(async () => {
-    cluster = await TestCluster.of(3)
+    cluster = await SpawnedCluster.of(3)
     peer = cluster.peer(1)
   })
   afterAll(() => cluster[Symbol.asyncDispose]())

@@ -5,13 +5,13 @@ import { expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
 import { filesOnDisk, randomFiles } from '../support/peers/pool.ts'
-import { TestCluster, until } from '../support/processes/harness.ts'
+import { SpawnedCluster, until } from '../support/processes/spawned-cluster.ts'
 
 type Environment = Readonly<Record<string, string>>
 
 const limit = (megabytes: number): Environment => ({ PINSET_IPFS_STORAGE_MAX: `${megabytes}MB` })
 
-async function startPeers(cluster: TestCluster, environments: readonly Environment[]): Promise<void> {
+async function startPeers(cluster: SpawnedCluster, environments: readonly Environment[]): Promise<void> {
   for (const environment of environments) {
     const peer = await cluster.add()
     await peer.stop()
@@ -20,7 +20,7 @@ async function startPeers(cluster: TestCluster, environments: readonly Environme
   await cluster.allVoters(environments.length)
 }
 
-function writeFolder(cluster: TestCluster, name: string, count: number) {
+function writeFolder(cluster: SpawnedCluster, name: string, count: number) {
   const [path, files] = [join(cluster.directory, name), randomFiles(count, 250_000)]
   mkdirSync(path)
   for (const [file, content] of Object.entries(files)) writeFileSync(join(path, file), content)
@@ -28,7 +28,7 @@ function writeFolder(cluster: TestCluster, name: string, count: number) {
 }
 
 it('sharded pins come back on almost full disks, and no file moves or goes', { timeout: 240_000 }, async () => {
-  await using cluster = new TestCluster()
+  await using cluster = new SpawnedCluster()
   await startPeers(cluster, [8, 8, 16, 16].map(limit))
   const peer = cluster.peer(1)
   const folders = [writeFolder(cluster, 'photos', 104), writeFolder(cluster, 'films', 56)]
@@ -60,7 +60,7 @@ it('sharded pins come back on almost full disks, and no file moves or goes', { t
 
 it.skipIf(!hasKubo)('a private upload for a peer that is off reaches no Kubo', { timeout: 240_000 }, async () => {
   await using kubo = await TestKubo.start()
-  await using cluster = new TestCluster()
+  await using cluster = new SpawnedCluster()
   await startPeers(cluster, [limit(10), {}, { PINSET_IPFS_API: await kubo.url() }])
   const peer = cluster.peer(1)
   const { path } = writeFolder(cluster, 'drafts', 48)

@@ -17,10 +17,10 @@ import {
   connectIpfsNode,
   connectNodeTo,
   inlineCidOf,
-  TestCluster,
-  type TestPeer,
+  SpawnedCluster,
+  type SpawnedPeer,
   until,
-} from '../support/processes/harness.ts'
+} from '../support/processes/spawned-cluster.ts'
 
 /** How long an outsider tries to get a block that it must not get. */
 const TRY = 'timeout=2s'
@@ -39,7 +39,7 @@ async function json<Value>(response: Promise<Response>): Promise<Value> {
   return JSON.parse(text.trim().split('\n').at(-1) ?? '') as Value
 }
 
-async function nodeOf(peer: TestPeer): Promise<IpfsIdentity> {
+async function nodeOf(peer: SpawnedPeer): Promise<IpfsIdentity> {
   return await (await connectIpfsNode(peer)).id()
 }
 
@@ -50,11 +50,11 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
   const wanted = new Set<string>()
   /** The hashes of all blocks that have never been public. */
   const secrets = new Set<string>()
-  let cluster: TestCluster
+  let cluster: SpawnedCluster
   let kubo: TestKubo
-  let a: TestPeer
-  let b: TestPeer
-  let c: TestPeer
+  let a: SpawnedPeer
+  let b: SpawnedPeer
+  let c: SpawnedPeer
 
   const post = <Value = { readonly cid: string; readonly visibility?: string }>(
     path: string,
@@ -94,7 +94,7 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
   }
 
   /** @returns the hashes that the node of this peer wants from Kubo. */
-  async function recordWantlist(peer: TestPeer): Promise<string[]> {
+  async function recordWantlist(peer: SpawnedPeer): Promise<string[]> {
     const { Keys } = JSON.parse(await kubo.call(`bitswap/wantlist?peer=${(await nodeOf(peer)).id}`)) as {
       Keys: { '/': string }[] | null
     }
@@ -104,7 +104,7 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
   }
 
   /** A public pin that nobody has reaches Kubo and the routing server. So would every older request. */
-  async function expectToBeHeard(seed: string, peers: readonly TestPeer[]): Promise<void> {
+  async function expectToBeHeard(seed: string, peers: readonly SpawnedPeer[]): Promise<void> {
     const cid = cidOf(seed)
     await post(`/pins/${cid}?visibility=public`)
     // From each peer: then each node also knows all earlier changes of the pinset.
@@ -123,13 +123,13 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
     await once(server, 'listening')
     stack.defer(() => server.close().closeAllConnections())
     const routing = [`http://127.0.0.1:${(server.address() as AddressInfo).port}`]
-    const setRouting = ({ directory }: TestPeer): void => {
+    const setRouting = ({ directory }: SpawnedPeer): void => {
       const path = join(directory, 'config.json')
       const config = JSON.parse(readFileSync(path, 'utf8')) as { readonly ipfs: object }
       writeFileSync(path, JSON.stringify({ ...config, ipfs: { ...config.ipfs, routing } }))
     }
     kubo = stack.use(await TestKubo.start())
-    cluster = stack.use(new TestCluster())
+    cluster = stack.use(new SpawnedCluster())
     a = await cluster.add(undefined, setRouting)
     ;[b, c] = await Promise.all([cluster.add(undefined, setRouting), cluster.add(undefined, setRouting)])
     await cluster.allVoters(3)

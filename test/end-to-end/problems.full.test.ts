@@ -4,7 +4,6 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { cidOf, pinset, TestCluster, until } from '../support/processes/harness.ts'
 import {
   type Alert,
   BOARD_EXPRESSIONS,
@@ -13,11 +12,12 @@ import {
   promtool,
   TestPrometheus,
 } from '../support/processes/prometheus.ts'
+import { cidOf, pinset, SpawnedCluster, until } from '../support/processes/spawned-cluster.ts'
 
-let cluster: TestCluster
+let cluster: SpawnedCluster
 
 beforeAll(async () => {
-  cluster = await TestCluster.of(3)
+  cluster = await SpawnedCluster.of(3)
 })
 
 afterAll(async () => {

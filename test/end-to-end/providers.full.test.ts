@@ -12,7 +12,7 @@ import { addressOf, addTo, PROVIDER_KINDS, startProvider } from '../../packages/
 import { connectTo, TestNode } from '../../packages/ipfs-node/test/test-nodes.ts'
 import { createCertificate, startRoutingServer } from '../../packages/ipfs-node/test/test-servers.ts'
 import { hasKubo, type TestKubo } from '../support/kubo/test-kubo.ts'
-import { bytesOf } from '../support/processes/harness.ts'
+import { bytesOf } from '../support/processes/spawned-cluster.ts'
 import { hasTools } from '../support/tools.ts'
 
 const PACKAGE = join(import.meta.dirname, '..', '..', 'packages', 'cli')

@@ -15,18 +15,18 @@ import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
+import { startNginx } from '../support/processes/nginx.ts'
+import { blocksOf } from '../support/processes/pages.ts'
+import { writeFiles } from '../support/processes/sample-files.ts'
 import {
   callProxy,
   cidOf,
   connectNodeTo,
   inlineCidOf,
-  TestCluster,
-  type TestPeer,
+  SpawnedCluster,
+  type SpawnedPeer,
   until,
-} from '../support/processes/harness.ts'
-import { startNginx } from '../support/processes/nginx.ts'
-import { blocksOf } from '../support/processes/pages.ts'
-import { writeFiles } from '../support/processes/sample-files.ts'
+} from '../support/processes/spawned-cluster.ts'
 import { hasTools } from '../support/tools.ts'
 
 const CODECS = { raw: 0x55, dagPb: 0x70, dagJson: 0x01_29 }
@@ -55,7 +55,7 @@ const VISITS: readonly (Visit & { readonly suffix?: string })[] = [
 ]
 
 /** Unlike `fetch`, this can set the header `Host`. */
-async function visit(peer: TestPeer, path: string, options: Visit = {}) {
+async function visit(peer: SpawnedPeer, path: string, options: Visit = {}) {
   const sent = request(`${peer.runFile.gateway}${path}`, { ...options, agent: false }).end()
   const [response] = (await once(sent, 'response')) as [IncomingMessage]
   const { date: _, ...headers } = response.headers
@@ -67,9 +67,9 @@ const withCodec = (cid: string, codec: number): string => CID.createV1(codec, CI
 describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gateway with %s', (kind) => {
   const stack = new AsyncDisposableStack()
   const isKubo = kind === 'Kubo'
-  let cluster: TestCluster
+  let cluster: SpawnedCluster
   let outsider: TestKubo
-  let peer: TestPeer
+  let peer: SpawnedPeer
 
   const get = (path: string, options?: Visit) => visit(peer, path, options)
   const outsiderStat = async () =>
@@ -107,7 +107,7 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gatewa
   beforeAll(async () => {
     outsider = stack.use(await TestKubo.start())
     const kubo = isKubo ? stack.use(await TestKubo.start()) : undefined
-    cluster = stack.use(new TestCluster())
+    cluster = stack.use(new SpawnedCluster())
     peer = await cluster.add(kubo ? ['--ipfs', await kubo.url()] : [])
     const address = await outsider.address()
     if (kubo === undefined) {
@@ -226,7 +226,7 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gatewa
 
 describe('the public gateway of a cluster (N=3)', () => {
   it('serves a pin that only others store, and never a pin that became private while the peer was off', async () => {
-    await using cluster = await TestCluster.of(3)
+    await using cluster = await SpawnedCluster.of(3)
     const [a, b, c] = [cluster.peer(1), cluster.peer(2), cluster.peer(3)]
     const file = cluster.directoryOf('poster')
     writeFileSync(file, 'a poster')
@@ -254,7 +254,7 @@ describe('the public gateway of a cluster (N=3)', () => {
 
 describe.skipIf(!hasTools('nginx'))('the public gateway behind the nginx of the guide', () => {
   it('keeps host names apart in the cache, and shows a rollback at once', async () => {
-    await using cluster = await TestCluster.of(1)
+    await using cluster = await SpawnedCluster.of(1)
     const peer = cluster.peer(1)
     const location = blocksOf('docs/guide/publish.md').find(({ language }) => language === 'nginx')?.text ?? ''
     const server = location.replace('http://127.0.0.1:9098', peer.runFile.gateway ?? '')

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
 import { ClockCluster } from '../support/processes/clock-cluster.ts'
-import { cidOf, type TestPeer, until } from '../support/processes/harness.ts'
+import { cidOf, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
 const YEAR_MS = 365 * 24 * 3_600_000
 /** The peers compare their clocks only every 10 seconds, so the test takes over two minutes on a slow machine. */
@@ -20,7 +20,7 @@ function clockWarning(): RegExp {
   return new RegExp(`${before}\\d+${after}`, 'u')
 }
 
-async function pin(peer: TestPeer, label: string): Promise<string> {
+async function pin(peer: SpawnedPeer, label: string): Promise<string> {
   const cid = cidOf(label)
   expect((await peer.fetch(`/pins/${cid}`, { method: 'POST' })).status).toBe(200)
   return cid
@@ -30,7 +30,7 @@ describe('pinset cluster recover', { timeout: TIMEOUT_MS }, () => {
   it('the last peer keeps all pins and accepts new peers; an old peer is refused, and comes back as a new one', async () => {
     await using cluster = await ClockCluster.of(3)
     const survivor = await cluster.follower()
-    const [lost, returning] = cluster.peers.filter((peer) => peer !== survivor) as [TestPeer, TestPeer]
+    const [lost, returning] = cluster.peers.filter((peer) => peer !== survivor) as [SpawnedPeer, SpawnedPeer]
     const pins = []
     for (let n = 0; n < 20; n += 1) pins.push(await pin(lost, `pin ${n}`))
 

@@ -9,19 +9,19 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { packedBlocks, rot } from '../support/pack-files.ts'
 import {
   callProxy,
+  cidOf,
   connectIpfsNode,
   findNodePin,
   login,
-  cidOf,
-  TestCluster,
-  type TestPeer,
+  SpawnedCluster,
+  type SpawnedPeer,
   until,
-} from '../support/processes/harness.ts'
+} from '../support/processes/spawned-cluster.ts'
 
 const CHUNK_BYTES = 1 << 18
 
 /** Adds a file of two chunks. */
-async function addFile(peer: TestPeer, ...flags: string[]): Promise<{ cid: string; chunks: [Buffer, Buffer] }> {
+async function addFile(peer: SpawnedPeer, ...flags: string[]): Promise<{ cid: string; chunks: [Buffer, Buffer] }> {
   const path = join(peer.directory, '..', 'file')
   const chunks: [Buffer, Buffer] = [randomBytes(CHUNK_BYTES), randomBytes(CHUNK_BYTES)]
   writeFileSync(path, Buffer.concat(chunks))
@@ -31,16 +31,16 @@ async function addFile(peer: TestPeer, ...flags: string[]): Promise<{ cid: strin
   }
 }
 
-function blocksWith(peer: TestPeer, chunk: Buffer): ReturnType<typeof packedBlocks> {
+function blocksWith(peer: SpawnedPeer, chunk: Buffer): ReturnType<typeof packedBlocks> {
   return packedBlocks(join(peer.directory, 'ipfs')).filter(({ bytes, isSound }) => isSound && bytes.includes(chunk))
 }
 
-async function collect(peer: TestPeer): Promise<void> {
+async function collect(peer: SpawnedPeer): Promise<void> {
   await until('a collection runs', async () => (await connectIpfsNode(peer)).collectGarbage())
 }
 
 /** Gives a CID of `cidOf` its content, on one node only. */
-async function provide(peer: TestPeer, text: string): Promise<void> {
+async function provide(peer: SpawnedPeer, text: string): Promise<void> {
   const body = new FormData()
   body.append('file', new Blob([text]))
   expect(
@@ -50,9 +50,9 @@ async function provide(peer: TestPeer, text: string): Promise<void> {
 }
 
 describe('three peers', () => {
-  let cluster: TestCluster
+  let cluster: SpawnedCluster
   beforeAll(async () => {
-    cluster = await TestCluster.of(3)
+    cluster = await SpawnedCluster.of(3)
   })
   afterAll(() => cluster[Symbol.asyncDispose]())
 
@@ -141,7 +141,7 @@ describe('three peers', () => {
 })
 
 it('a peer leaves only when the copies of the others are verified', async () => {
-  await using cluster = await TestCluster.of(2)
+  await using cluster = await SpawnedCluster.of(2)
   const [leaving, staying] = [await cluster.follower(), await cluster.leader()]
   const { chunks } = await addFile(leaving, '--wait')
   blocksWith(staying, chunks[0]).forEach(rot)
@@ -150,7 +150,7 @@ it('a peer leaves only when the copies of the others are verified', async () => 
 })
 
 it('a peer that cannot fetch is replaced, and a rebalance survives its leader', async () => {
-  await using cluster = new TestCluster()
+  await using cluster = new SpawnedCluster()
   // The IPFS nodes of the first and the last peer do not listen on TCP, so they cannot connect to each other.
   for (const isDeaf of [true, false, true]) {
     await cluster.add(undefined, ({ directory }) => {

@@ -5,10 +5,10 @@ import { get, type IncomingMessage } from 'node:http'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 
-import { pinset, TestCluster, until } from '../support/processes/harness.ts'
+import { pinset, SpawnedCluster, until } from '../support/processes/spawned-cluster.ts'
 
 it('a removed peer accepts only its local token, also after a restart, until it is a member again', async () => {
-  await using cluster = await TestCluster.of(3)
+  await using cluster = await SpawnedCluster.of(3)
   const [first, second, removed] = [cluster.peer(1), cluster.peer(2), cluster.peer(3)]
   const token = (await first.must('users', 'add', 'alice', '--scope', 'read')).trim()
   writeFileSync(join(cluster.directory, 'diary'), 'Dear diary')

@@ -3,12 +3,12 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 
 import { createNameKey, startDnsServer, startRecordServer } from '../../packages/sources/test/name-servers.ts'
-import { cidOf, TestCluster, until } from '../support/processes/harness.ts'
+import { cidOf, SpawnedCluster, until } from '../support/processes/spawned-cluster.ts'
 
 it('a peer pins a name, and the status tells when its routing server fails', async () => {
   using dns = await startDnsServer()
   using server = await startRecordServer()
-  await using cluster = new TestCluster()
+  await using cluster = new SpawnedCluster()
   const peer = await cluster.add(undefined, ({ directory }) => {
     const path = join(directory, 'config.json')
     const config = JSON.parse(readFileSync(path, 'utf8')) as { readonly ipfs: object }

@@ -10,26 +10,26 @@ import { expect, it } from 'vitest'
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
 import { packedBlocks, rot } from '../support/pack-files.ts'
 import { expectAccessible, hasBrowser, launchBrowser } from '../support/processes/browser.ts'
-import { TestCluster, TestPeer, until } from '../support/processes/harness.ts'
+import { SpawnedCluster, SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
-const connect = ({ directory, runFile }: TestPeer, token?: string): PinsetClient =>
+const connect = ({ directory, runFile }: SpawnedPeer, token?: string): PinsetClient =>
   createClient({ url: runFile.api, token: token ?? readFileSync(join(directory, 'local.token'), 'utf8').trim() })
 
-function visit({ runFile }: TestPeer): Promise<string> {
+function visit({ runFile }: SpawnedPeer): Promise<string> {
   return new Promise((resolve, reject) => {
     const options = { headers: { host: 'site.test' }, agent: false }
     get(`${runFile.gateway}/`, options, (response) => resolve(text(response))).on('error', reject)
   })
 }
 
-const untilCopies = (peer: TestPeer, cid: string, copies: number): Promise<unknown> =>
+const untilCopies = (peer: SpawnedPeer, cid: string, copies: number): Promise<unknown> =>
   until(`${cid} has ${copies} copies`, async () => {
     const statuses = Object.values(await peer.statuses(cid))
     return statuses.filter((status) => status === 'pinned').length === copies
   })
 
-async function restore(cluster: TestCluster, backup: string): Promise<TestPeer> {
-  const peer = new TestPeer('restored', cluster.directoryOf('restored'))
+async function restore(cluster: SpawnedCluster, backup: string): Promise<SpawnedPeer> {
+  const peer = new SpawnedPeer('restored', cluster.directoryOf('restored'))
   cluster.peers.push(peer)
   await peer.must('init', ...peer.host.initArguments)
   await peer.must('cluster', 'restore', '--force', backup)
@@ -38,7 +38,7 @@ async function restore(cluster: TestCluster, backup: string): Promise<TestPeer> 
 }
 
 it('old tokens work, the site is served again, and its copies spread to a new machine (N=2)', async () => {
-  await using lost = await TestCluster.of(2)
+  await using lost = await SpawnedCluster.of(2)
   const old = lost.peer(1)
   await old.must('cluster', 'set', 'replication', '2')
   const deploy = async (content: string, name = 'site'): Promise<string> => {
@@ -47,7 +47,7 @@ it('old tokens work, the site is served again, and its copies spread to a new ma
     await untilCopies(old, cid, 2)
     return cid
   }
-  const findSequence = (peer: TestPeer, cid: string): Promise<bigint> =>
+  const findSequence = (peer: SpawnedPeer, cid: string): Promise<bigint> =>
     until('the version is signed', async () => {
       const [publication] = await Array.fromAsync(connect(peer).publications())
       return publication?.value.includes(cid) === true && BigInt(publication.sequence)
@@ -57,7 +57,7 @@ it('old tokens work, the site is served again, and its copies spread to a new ma
   await old.must('publish', 'site', '--ipns')
   const token = (await old.must('users', 'add', 'reader', '--scope', 'read')).trim()
   const link = new URL(await connect(old).link(diary, { path: 'index.html' })).pathname
-  const listVersions = async (peer: TestPeer): Promise<unknown> =>
+  const listVersions = async (peer: SpawnedPeer): Promise<unknown> =>
     await Array.fromAsync(connect(peer, token).requests(), ({ id, version, createdMs }) => [id, version, createdMs])
   const versions = await listVersions(old)
   await findSequence(old, site)
@@ -67,7 +67,7 @@ it('old tokens work, the site is served again, and its copies spread to a new ma
   for (const peer of lost.peers) await peer.stop()
   rmSync(lost.peer(2).directory, { recursive: true })
 
-  await using cluster = new TestCluster()
+  await using cluster = new SpawnedCluster()
   const peer = await restore(cluster, backup)
   expect(await listVersions(peer)).toEqual(versions)
   await expect(connect(peer, `${token}x`).me()).rejects.toThrow(/token/u)
@@ -106,7 +106,7 @@ it('old tokens work, the site is served again, and its copies spread to a new ma
 
 it.skipIf(!hasKubo)('the content comes back from an old Kubo (N=1)', async () => {
   await using kubo = await TestKubo.start()
-  await using lost = new TestCluster()
+  await using lost = new SpawnedCluster()
   const old = await lost.add(['--ipfs', await kubo.url()])
   const [added] = await connect(old).add([{ path: 'note', content: 'text' }], { pin: { name: 'note' } })
   await untilCopies(old, String(added?.cid), 1)
@@ -114,14 +114,14 @@ it.skipIf(!hasKubo)('the content comes back from an old Kubo (N=1)', async () =>
   const backup = join(lost.directory, 'pinset.backup')
   await old.must('state', 'export', backup)
 
-  await using cluster = new TestCluster()
+  await using cluster = new SpawnedCluster()
   const peer = await restore(cluster, backup)
   await peer.must('state', 'import-blocks', await kubo.url())
   expect(await peer.must('cat', 'note')).toBe('text')
 })
 
 it.skipIf(!hasBrowser)('each view of the web page shows the hold (N=1)', async () => {
-  await using lost = await TestCluster.of(1)
+  await using lost = await SpawnedCluster.of(1)
   const old = lost.peer(1)
   await connect(old).add([{ path: 'dist/index.html', content: 'home' }], { pin: { name: 'site' } })
   await old.must('publish', 'site', '--domain', 'site.test')
@@ -129,7 +129,7 @@ it.skipIf(!hasBrowser)('each view of the web page shows the hold (N=1)', async (
   const backup = join(lost.directory, 'pinset.backup')
   await old.must('state', 'export', backup)
 
-  await using cluster = new TestCluster()
+  await using cluster = new SpawnedCluster()
   const peer = await restore(cluster, backup)
   await peer.must('state', 'import-blocks', old.directory)
 

@@ -11,15 +11,15 @@ import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { pinset, type RunResult, TestCluster, type TestPeer } from '../support/processes/harness.ts'
+import { pinset, type RunResult, SpawnedCluster, type SpawnedPeer } from '../support/processes/spawned-cluster.ts'
 
-let cluster: TestCluster
-let peer: TestPeer
+let cluster: SpawnedCluster
+let peer: SpawnedPeer
 let client: PinsetClient
 const tokens = { admin: '', ci: '', alice: '', bob: '' }
 
 beforeAll(async () => {
-  cluster = await TestCluster.of(2)
+  cluster = await SpawnedCluster.of(2)
   peer = cluster.peer(1)
   tokens.admin = readFileSync(join(peer.directory, 'local.token'), 'utf8').trim()
   client = createClient({ url: peer.runFile.api, token: tokens.admin })

@@ -8,21 +8,21 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 
 import { hasTerminal, TestTerminal } from '../../packages/cli/test/terminal.ts'
 import { complaintsOf, expectAccessible, hasBrowser, launchBrowser } from '../support/processes/browser.ts'
-import { inlineCidOf, TestCluster, type TestPeer } from '../support/processes/harness.ts'
 import { writeFiles } from '../support/processes/sample-files.ts'
+import { inlineCidOf, SpawnedCluster, type SpawnedPeer } from '../support/processes/spawned-cluster.ts'
 
 const SCRIPT = join(import.meta.dirname, '..', '..', 'scripts', 'local-cluster.ts')
 const PRINTED_LINK = /As an administrator: (\S+\.html)/u
 
 describe.skipIf(!hasBrowser)('signing in on the machine of a peer', () => {
-  let cluster: TestCluster
-  let peer: TestPeer
+  let cluster: SpawnedCluster
+  let peer: SpawnedPeer
   let browser: Browser
   let page: Page
   let complaints: string[]
 
   beforeAll(async () => {
-    cluster = await TestCluster.of(1)
+    cluster = await SpawnedCluster.of(1)
     peer = cluster.peer(1)
     browser = await launchBrowser()
   })

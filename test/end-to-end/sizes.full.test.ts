@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
-import { pinset, TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
+import { pinset, SpawnedCluster, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
 interface Status {
   readonly bytes?: number
@@ -21,11 +21,11 @@ const linesOf = (text: string): Record<string, unknown>[] =>
 describe.skipIf(!hasKubo)('sizes', () => {
   let outside: TestKubo
   let kubo: TestKubo
-  let cluster: TestCluster
-  let peers: readonly [builtIn: TestPeer, withKubo: TestPeer]
+  let cluster: SpawnedCluster
+  let peers: readonly [builtIn: SpawnedPeer, withKubo: SpawnedPeer]
 
   beforeAll(async () => {
-    ;[outside, kubo, cluster] = await Promise.all([TestKubo.start(), TestKubo.start(), TestCluster.of(1)])
+    ;[outside, kubo, cluster] = await Promise.all([TestKubo.start(), TestKubo.start(), SpawnedCluster.of(1)])
     const invitation = (await cluster.peer(1).must('invite')).trim()
     peers = [cluster.peer(1), await cluster.add(['--join', invitation, '--ipfs', kubo.socket])]
     await cluster.allVoters(2)
@@ -52,7 +52,7 @@ describe.skipIf(!hasKubo)('sizes', () => {
     (await (await peers[0].fetch(`/pins/${cid}`)).json()) as Status
   const sizeOf = (cid: string): Promise<number> =>
     until('the size is known', async () => (await statusOf(cid)).bytes, PATIENT)
-  const on = ({ runFile }: TestPeer): string[] => ['--replication', '1', '--allocations', runFile.peerId]
+  const on = ({ runFile }: SpawnedPeer): string[] => ['--replication', '1', '--allocations', runFile.peerId]
 
   async function userWith(name: string, ...flags: string[]): Promise<(...args: string[]) => ReturnType<typeof pinset>> {
     const env = {

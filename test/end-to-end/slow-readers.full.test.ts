@@ -7,7 +7,7 @@ import { type IncomingMessage, request } from 'node:http'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
-import { PINSET, TestCluster } from '../support/processes/harness.ts'
+import { PINSET, SpawnedCluster } from '../support/processes/spawned-cluster.ts'
 
 const MIB = 2 ** 20
 
@@ -23,7 +23,7 @@ async function digest(chunks: Iterable<Buffer> | AsyncIterable<Buffer>): Promise
 
 describe('readers that pause', () => {
   it('get their own bytes, although other downloads and uploads run and break off meanwhile', async () => {
-    await using cluster = await TestCluster.of(1)
+    await using cluster = await SpawnedCluster.of(1)
     const peer = cluster.peer(1)
     const { api, ipfsProxy } = peer.runFile
     // The file is larger than the buffers of a socket, and has equal blocks next to each other.

@@ -2,18 +2,18 @@ import { existsSync, readFileSync, watch, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
-import { cidOf, type TestPeer, PinsetCluster, until } from '../support/processes/harness.ts'
+import { cidOf, PinsetCluster, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
 /** Keep few entries, so that a peer that was away needs a snapshot. */
 const LOG = { compactAfterEntries: 100, trailingEntries: 10 }
 
-function keepSmallLog({ directory }: TestPeer): void {
+function keepSmallLog({ directory }: SpawnedPeer): void {
   const path = join(directory, 'config.json')
   writeFileSync(path, JSON.stringify({ ...(JSON.parse(readFileSync(path, 'utf8')) as object), log: LOG }))
 }
 
 /** Pins until all peers have dropped the entries from before. */
-async function pinPastTheLog(peer: TestPeer, label: string): Promise<readonly string[]> {
+async function pinPastTheLog(peer: SpawnedPeer, label: string): Promise<readonly string[]> {
   const cids: string[] = []
   const { commitIndex } = await peer.cluster()
   while ((await peer.cluster()).commitIndex < commitIndex + 2 * LOG.compactAfterEntries) {
@@ -29,7 +29,7 @@ async function pinPastTheLog(peer: TestPeer, label: string): Promise<readonly st
 }
 
 /** Starts the peer, and kills it as soon as it has begun to write a received state. */
-async function startAndKillWhileReceiving(peer: TestPeer, start: () => Promise<unknown>): Promise<void> {
+async function startAndKillWhileReceiving(peer: SpawnedPeer, start: () => Promise<unknown>): Promise<void> {
   const directory = join(peer.directory, 'consensus')
   const number = [1, 2, 3, 4].find((each) => existsSync(join(directory, `state-${each}`))) ?? 1
   const killed = Promise.withResolvers<unknown>()

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
 import { packedBlocks, rot } from '../support/pack-files.ts'
-import { bytesOf, cidOf, TestCluster, type TestPeer } from '../support/processes/harness.ts'
+import { bytesOf, cidOf, SpawnedCluster, type SpawnedPeer } from '../support/processes/spawned-cluster.ts'
 
 /** A folder with one file of one block. */
 interface Folder {
@@ -22,15 +22,15 @@ function flipBit(path: string): void {
 
 describe.each(['a built-in node', ...(hasKubo ? ['a Kubo'] : [])])('sound copies, with %s (N=2)', (kind) => {
   const stack = new AsyncDisposableStack()
-  let cluster: TestCluster
+  let cluster: SpawnedCluster
   let kubo: TestKubo | undefined
-  let first: TestPeer
+  let first: SpawnedPeer
   /** Has the node of this kind. */
-  let second: TestPeer
+  let second: SpawnedPeer
 
   beforeAll(async () => {
     kubo = kind === 'a Kubo' ? stack.use(await TestKubo.start()) : undefined
-    cluster = stack.use(new TestCluster())
+    cluster = stack.use(new SpawnedCluster())
     first = await cluster.add()
     const invitation = (await first.must('invite')).trim()
     second = await cluster.add(['--join', invitation, ...(kubo ? ['--ipfs', kubo.socket] : [])])
@@ -47,7 +47,7 @@ describe.each(['a built-in node', ...(hasKubo ? ['a Kubo'] : [])])('sound copies
   }
 
   /** A raw leaf has no date in it, so it stays the same block. */
-  async function add(peer: TestPeer, { path }: Folder, ...flags: string[]): Promise<string> {
+  async function add(peer: SpawnedPeer, { path }: Folder, ...flags: string[]): Promise<string> {
     return (await peer.must('add', path, '--raw-leaves', '--quieter', '--wait-timeout', '20s', ...flags)).trim()
   }
 
@@ -58,15 +58,15 @@ describe.each(['a built-in node', ...(hasKubo ? ['a Kubo'] : [])])('sound copies
       .filter((path) => path.endsWith('.data') && readFileSync(path).includes(leaf))
   }
 
-  const findPacked = (peer: TestPeer, { leaf }: Folder) =>
+  const findPacked = (peer: SpawnedPeer, { leaf }: Folder) =>
     packedBlocks(join(peer.directory, 'ipfs')).filter(({ bytes }) => bytes.includes(leaf))
-  const isKubo = (peer: TestPeer): boolean => peer === second && kubo !== undefined
-  const isSound = (peer: TestPeer, folder: Folder): boolean =>
+  const isKubo = (peer: SpawnedPeer): boolean => peer === second && kubo !== undefined
+  const isSound = (peer: SpawnedPeer, folder: Folder): boolean =>
     (isKubo(peer) ? findKuboFiles(folder) : findPacked(peer, folder)).length > 0
   const countSound = (folder: Folder): number => cluster.peers.filter((peer) => isSound(peer, folder)).length
-  const onlyOn = (peer: TestPeer): string[] => ['--replication', '1', '--allocations', peer.name]
+  const onlyOn = (peer: SpawnedPeer): string[] => ['--replication', '1', '--allocations', peer.name]
 
-  function damage(folder: Folder, ...peers: TestPeer[]): void {
+  function damage(folder: Folder, ...peers: SpawnedPeer[]): void {
     for (const peer of peers) {
       expect(isSound(peer, folder)).toBe(true)
       if (isKubo(peer)) findKuboFiles(folder).forEach(flipBit)

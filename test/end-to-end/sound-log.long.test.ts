@@ -4,19 +4,26 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
 import { expectAllHold } from '../support/processes/acknowledged-pins.ts'
-import { cidOf, findNodePin, PinsetCluster, TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
+import {
+  cidOf,
+  findNodePin,
+  PinsetCluster,
+  SpawnedCluster,
+  type SpawnedPeer,
+  until,
+} from '../support/processes/spawned-cluster.ts'
 
 const SECTOR_BYTES = 512
 const NAME = 'a-name-that-is-easy-to-find'
 
-function keepSmallLog({ directory }: TestPeer): void {
+function keepSmallLog({ directory }: SpawnedPeer): void {
   const path = join(directory, 'config.json')
   const log = { compactAfterEntries: 100, trailingEntries: 10 }
   writeFileSync(path, JSON.stringify({ ...(JSON.parse(readFileSync(path, 'utf8')) as object), log }))
 }
 
 /** Each pin is one entry of the log. */
-async function pinMany(peer: TestPeer, count: number, query = `name=${NAME}`): Promise<string[]> {
+async function pinMany(peer: SpawnedPeer, count: number, query = `name=${NAME}`): Promise<string[]> {
   const cids = Array.from({ length: count }, (_, at) => cidOf(`${query} ${at} of ${count}`))
   for (const cid of cids) {
     const response = await peer.fetch(`/pins/${cid}?${query}`, { method: 'POST' })
@@ -25,7 +32,7 @@ async function pinMany(peer: TestPeer, count: number, query = `name=${NAME}`): P
   return cids
 }
 
-function listFiles({ directory }: TestPeer, database: 'log' | 'state', ending: string): string[] {
+function listFiles({ directory }: SpawnedPeer, database: 'log' | 'state', ending: string): string[] {
   return readdirSync(join(directory, 'consensus'), { recursive: true, encoding: 'utf8' })
     .filter((name) => name.startsWith(database) && name.endsWith(ending))
     .map((name) => join(directory, 'consensus', name))
@@ -49,12 +56,12 @@ function flipBitInEach(bytes: Buffer, text: string): void {
   for (let at = bytes.indexOf(text); at >= 0; at = bytes.indexOf(text, at + 1)) bytes[at] = bytes.readUInt8(at) ^ 1
 }
 
-function destroyState(peer: TestPeer): void {
+function destroyState(peer: SpawnedPeer): void {
   change(listFiles(peer, 'state', 'CURRENT'), (bytes) => bytes.fill(0))
 }
 
 /** Damages the rows of a running peer, reads them, and waits until the peer shows these pins again. */
-async function damageWhileRunning(peer: TestPeer, cids: readonly string[]): Promise<void> {
+async function damageWhileRunning(peer: SpawnedPeer, cids: readonly string[]): Promise<void> {
   // A start moves the rows to a table.
   await peer.stop()
   await peer.start()
@@ -67,13 +74,13 @@ async function damageWhileRunning(peer: TestPeer, cids: readonly string[]): Prom
   expect(peer.log).toContain('wrong checksum')
 }
 
-async function addFile(peer: TestPeer, text: string): Promise<string> {
+async function addFile(peer: SpawnedPeer, text: string): Promise<string> {
   const path = `${peer.directory}-${text}`
   writeFileSync(path, text)
   return (await peer.must('add', '--quieter', path)).trim()
 }
 
-function expectSameDatabases({ peers }: TestCluster): void {
+function expectSameDatabases({ peers }: SpawnedCluster): void {
   expect(peers.filter(({ directory }) => existsSync(join(directory, 'consensus.set-aside')))).toEqual([])
 }
 
@@ -83,7 +90,7 @@ describe('fault: the state is damaged', () => {
     for (let count = 0; count < 3; count += 1) await cluster.add(undefined, keepSmallLog)
     await cluster.allVoters(3)
     const cids = await pinMany(cluster.peer(1), 20)
-    const restartAll = async (damage: (peer: TestPeer) => void): Promise<void> => {
+    const restartAll = async (damage: (peer: SpawnedPeer) => void): Promise<void> => {
       await Promise.all(cluster.peers.map((peer) => peer.kill()))
       cluster.peers.forEach(damage)
       await Promise.all(cluster.peers.map((peer) => peer.start()))
@@ -108,7 +115,7 @@ describe('fault: the state is damaged', () => {
   })
 
   it('one of two voters serves nothing and keeps its content, until its vote has elected a leader', async () => {
-    await using cluster = new TestCluster()
+    await using cluster = new SpawnedCluster()
     const sound = await cluster.add(undefined, keepSmallLog)
     const damaged = await cluster.add(undefined, keepSmallLog)
     await sound.must('peers', 'set', damaged.name, 'vote', 'on')
@@ -190,7 +197,7 @@ describe('fault: a sector of the last write to the log is missing (N=1)', () => 
 
 describe('fault: a bit changes in the name of a column (N=1)', () => {
   it('the peer rebuilds the index of the blocks and the table of copies', async () => {
-    await using cluster = await TestCluster.of(1)
+    await using cluster = await SpawnedCluster.of(1)
     const peer = cluster.peer(1)
     const cid = await addFile(peer, 'before')
     await peer.stop()

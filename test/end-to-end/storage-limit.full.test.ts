@@ -5,9 +5,9 @@ import { expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
 import { packFiles } from '../support/pack-files.ts'
-import { inlineCidOf, TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
+import { inlineCidOf, SpawnedCluster, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
-function fileOf(cluster: TestCluster, name: string, content: number | Uint8Array): string {
+function fileOf(cluster: SpawnedCluster, name: string, content: number | Uint8Array): string {
   const path = join(cluster.directory, name)
   writeFileSync(path, typeof content === 'number' ? randomBytes(content) : content)
   return path
@@ -19,22 +19,22 @@ interface Info {
   readonly attempt_count: number
 }
 
-async function infoOf(peer: TestPeer, cid: string): Promise<Info> {
+async function infoOf(peer: SpawnedPeer, cid: string): Promise<Info> {
   const info = (await (await peer.fetch(`/pins/${cid}`)).json()) as { peer_map: Record<string, Info> }
   return info.peer_map[peer.runFile.peerId] ?? { status: '', error: '', attempt_count: 0 }
 }
 
-async function add(peer: TestPeer, path: string, ...flags: string[]): Promise<string> {
+async function add(peer: SpawnedPeer, path: string, ...flags: string[]): Promise<string> {
   return (await peer.must('add', '--quieter', '--no-wait', path, ...flags)).trim()
 }
 
-const becomes = (peer: TestPeer, cid: string, status: string): Promise<unknown> =>
+const becomes = (peer: SpawnedPeer, cid: string, status: string): Promise<unknown> =>
   until(`${peer.name} reports ${status}`, async () => (await infoOf(peer, cid)).status === status, {
     timeoutMs: 30_000,
   })
 
 it('the built-in node keeps its limit, and fetches a pin that does not fit only once', async () => {
-  await using cluster = await TestCluster.of(2)
+  await using cluster = await SpawnedCluster.of(2)
   const [large, small] = [cluster.peer(1), cluster.peer(2)]
   await small.stop()
   await small.start({ PINSET_IPFS_STORAGE_MAX: '10MB' })
@@ -64,7 +64,7 @@ it('the built-in node keeps its limit, and fetches a pin that does not fit only 
 })
 
 it('the built-in node makes no space by deleting removed content that was just pinned again', async () => {
-  await using cluster = await TestCluster.of(1)
+  await using cluster = await SpawnedCluster.of(1)
   const peer = cluster.peer(1)
   await peer.stop()
   await peer.start({ PINSET_IPFS_STORAGE_MAX: '10MB' })
@@ -88,7 +88,7 @@ it('the built-in node makes no space by deleting removed content that was just p
 it.skipIf(!hasKubo)("a Kubo keeps its own limit and Pinset's, also for pins of all peers", async () => {
   await using kubo = await TestKubo.start()
   await kubo.call('config?arg=Datastore.StorageMax&arg=4MB')
-  await using cluster = await TestCluster.of(1)
+  await using cluster = await SpawnedCluster.of(1)
   const large = cluster.peer(1)
   const small = await cluster.add(['--join', (await large.must('invite')).trim(), '--ipfs', kubo.socket])
   await cluster.allVoters(2)

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
-import { bytesOf, TestCluster, until } from '../support/processes/harness.ts'
+import { bytesOf, SpawnedCluster, until } from '../support/processes/spawned-cluster.ts'
 
 const BYTES = 300_000
 const OLD_PEER = '12D3KooWFmSmBHfALDkBTX2HMg73ErzQ44eCGXL6Z5mAAt69e7z6'
@@ -75,7 +75,7 @@ describe.skipIf(!hasKubo)('a take-over from IPFS Cluster', () => {
     }
     const before = await all()
 
-    const cluster = stack.use(new TestCluster())
+    const cluster = stack.use(new SpawnedCluster())
     const first = await cluster.add(['--ipfs', a.socket])
     const invitation = (await first.must('invite')).trim()
     const [second, third] = [
@@ -187,7 +187,7 @@ describe.skipIf(!hasKubo)('a take-over from IPFS Cluster', () => {
       for (const call of [`pin/rm?arg=${film}`, 'repo/gc']) await kubo.call(call)
     }
 
-    await using cluster = new TestCluster()
+    await using cluster = new SpawnedCluster()
     const peer = await cluster.add(['--ipfs', a.socket])
     await cluster.add(['--join', (await peer.must('invite')).trim(), '--ipfs', b.socket])
     await until('both peers are members', async () => (await peer.must('peers', 'ls')).includes('peer-2'))
@@ -211,7 +211,7 @@ describe.skipIf(!hasKubo)('a take-over from IPFS Cluster', () => {
 
   it('fetches the content from the old Kubo into a built-in node (N=1)', async () => {
     await using kubo = await TestKubo.start()
-    await using cluster = await TestCluster.of(1)
+    await using cluster = await SpawnedCluster.of(1)
     const peer = cluster.peer(1)
     const cid = await add([kubo], 'film')
     const file = join(cluster.directory, 'pins.json')

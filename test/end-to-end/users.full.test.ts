@@ -2,7 +2,7 @@
 import { createClient } from '@pinset/client'
 import { describe, expect, it } from 'vitest'
 
-import { TestCluster, type TestPeer } from '../support/processes/harness.ts'
+import { SpawnedCluster, type SpawnedPeer } from '../support/processes/spawned-cluster.ts'
 
 const REQUIRE_LOGIN = { PINSET_API_REQUIRE_LOGIN: 'true' }
 
@@ -10,13 +10,13 @@ function bearer(token: string): { authorization: string } {
   return { authorization: `Bearer ${token}` }
 }
 
-async function nameOfToken(peer: TestPeer, token: string): Promise<string> {
+async function nameOfToken(peer: SpawnedPeer, token: string): Promise<string> {
   return (await createClient({ url: peer.runFile.api, token }).me()).name
 }
 
 describe('users and quotas (N=2)', () => {
   it('reach a peer that joins, and survive a crash and `cluster recover`', async () => {
-    await using cluster = await TestCluster.of(1)
+    await using cluster = await SpawnedCluster.of(1)
     const first = cluster.peer(1)
     const admin = first.client
     const tokens: string[] = []

@@ -4,16 +4,16 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { cidOf, inlineCidOf, TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
+import { cidOf, inlineCidOf, SpawnedCluster, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
-const tokenOf = ({ directory }: TestPeer): string => readFileSync(join(directory, 'local.token'), 'utf8').trim()
-const clientOf = (peer: TestPeer): PinsetClient => createClient({ url: peer.runFile.api, token: tokenOf(peer) })
+const tokenOf = ({ directory }: SpawnedPeer): string => readFileSync(join(directory, 'local.token'), 'utf8').trim()
+const clientOf = (peer: SpawnedPeer): PinsetClient => createClient({ url: peer.runFile.api, token: tokenOf(peer) })
 
 describe('three peers', () => {
-  let cluster: TestCluster
+  let cluster: SpawnedCluster
   let client: PinsetClient
   beforeAll(async () => {
-    cluster = await TestCluster.of(3)
+    cluster = await SpawnedCluster.of(3)
     client = clientOf(cluster.peer(1))
   })
   afterAll(() => cluster[Symbol.asyncDispose]())
@@ -114,7 +114,7 @@ describe('three peers', () => {
   it('list all requests for a client of the Pinning Service API that keeps milliseconds', async () => {
     const { token } = await client.addUser({ name: 'alice', scope: 'pin' })
     const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' }
-    const ask = async <Value>(peer: TestPeer, query: string, body?: object): Promise<Value> => {
+    const ask = async <Value>(peer: SpawnedPeer, query: string, body?: object): Promise<Value> => {
       const init = body === undefined ? {} : { method: 'POST', body: JSON.stringify(body) }
       const response = await fetch(`${peer.runFile.pinningService}/pins?${query}`, { ...init, headers })
       expect([200, 202]).toContain(response.status)

@@ -11,27 +11,27 @@ import { serve } from '../../packages/sources/test/web-server.ts'
 import { createBuilder } from '../../packages/unixfs/src/index.ts'
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
 import { send } from '../support/peers/http.ts'
-import { cidOf, inlineCidOf, TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
 import { blocksOf, Machines } from '../support/processes/pages.ts'
+import { cidOf, inlineCidOf, SpawnedCluster, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 import { addText, publishList, startVolunteer } from '../support/processes/volunteers.ts'
 
-const client = (peer: TestPeer): PinsetClient => peer.client
-const visit = (peer: TestPeer, path: string): Promise<Response> => fetch(`${peer.runFile.gateway}${path}`)
+const client = (peer: SpawnedPeer): PinsetClient => peer.client
+const visit = (peer: SpawnedPeer, path: string): Promise<Response> => fetch(`${peer.runFile.gateway}${path}`)
 
 /** The complete pins of the follow. */
-async function kept(peer: TestPeer): Promise<string[]> {
+async function kept(peer: SpawnedPeer): Promise<string[]> {
   const requests = await Array.fromAsync(client(peer).requests({ owner: 'follow:maps' }))
   return requests.flatMap(({ cid, bytes }) => (bytes === null ? [] : cid.toString())).sort()
 }
 
-async function untilKept(peer: TestPeer, cids: readonly string[]): Promise<void> {
+async function untilKept(peer: SpawnedPeer, cids: readonly string[]): Promise<void> {
   await until(`${peer.name} keeps ${cids.length} pins`, async () => {
     expect(await kept(peer), JSON.stringify(await Array.fromAsync(client(peer).follows()))).toEqual(cids.toSorted())
     return true
   })
 }
 
-async function untilProblem(peer: TestPeer, text: string): Promise<void> {
+async function untilProblem(peer: SpawnedPeer, text: string): Promise<void> {
   await until(`the follow says: ${text}`, async () => {
     expect((await Array.fromAsync(client(peer).follows()))[0]?.problem).toContain(text)
     return true
@@ -42,8 +42,8 @@ describe('pinset publish --pinset', () => {
   it.skipIf(!hasKubo)(
     'gives a chain of volunteers and a Kubo all public pins and nothing else, also after its end',
     async () => {
-      await using cluster = await TestCluster.of(3)
-      await using volunteers = new TestCluster()
+      await using cluster = await SpawnedCluster.of(3)
+      await using volunteers = new SpawnedCluster()
       const member = await cluster.follower()
       const cids = await Promise.all(Array.from({ length: 60 }, (_, n) => addText(member, `map ${n}`, 'replication=2')))
       const secret = await addText(member, 'secret diary', 'visibility=private')
@@ -117,7 +117,7 @@ describe('pinset publish --pinset', () => {
   })
 
   it('lets a volunteer keep a share, change its budget, and fetch what another volunteer lacks from an origin', async () => {
-    await using cluster = await TestCluster.of(1)
+    await using cluster = await SpawnedCluster.of(1)
     const member = cluster.peer(1)
     const key = await publishList(member)
     const small = await startVolunteer(cluster, member, key, '--max-bytes', '5500B')
@@ -145,7 +145,7 @@ describe('pinset publish --pinset', () => {
   })
 
   it('changes nothing for a list that is older, forged, malformed, empty or too large', async () => {
-    await using cluster = await TestCluster.of(1)
+    await using cluster = await SpawnedCluster.of(1)
     const peer = cluster.peer(1)
     const [key, stranger] = [await createNameKey(), await createNameKey()]
     const blocks = new Map<string, Uint8Array>()
@@ -219,7 +219,7 @@ describe('pinset publish --pinset', () => {
   })
 
   it('sandboxes the entries, keeps a denied pin, and does not publish an upload with the name of the follow', async () => {
-    await using cluster = await TestCluster.of(1)
+    await using cluster = await SpawnedCluster.of(1)
     const member = cluster.peer(1)
     const page = await addText(member, '<html>a page</html>')
     const key = await publishList(member)

@@ -11,11 +11,11 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
 import { flipByte } from '../support/processes/damaged-log.ts'
-import { ipfsNodeOf, TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
+import { ipfsNodeOf, SpawnedCluster, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
 const ROUNDS = 20
 
-async function call(peer: TestPeer, method: string, path: string, init: RequestInit = {}): Promise<string> {
+async function call(peer: SpawnedPeer, method: string, path: string, init: RequestInit = {}): Promise<string> {
   const response = await peer.fetch(path, { method, ...init })
   const text = await response.text()
   if (!response.ok) throw new Error(`${method} ${path}: ${response.status} ${text}`)
@@ -23,7 +23,7 @@ async function call(peer: TestPeer, method: string, path: string, init: RequestI
 }
 
 /** @returns the CIDs of the files. */
-async function upload(peer: TestPeer, files: readonly Buffer[], query = '', token?: string): Promise<string[]> {
+async function upload(peer: SpawnedPeer, files: readonly Buffer[], query = '', token?: string): Promise<string[]> {
   const body = new FormData()
   for (const [at, bytes] of files.entries()) body.append('file', new Blob([new Uint8Array(bytes)]), `file-${at}`)
   const login = token === undefined ? {} : { headers: { authorization: `Bearer ${token}` } }
@@ -31,12 +31,12 @@ async function upload(peer: TestPeer, files: readonly Buffer[], query = '', toke
   return (JSON.parse(text) as { cid: string }[]).map(({ cid }) => cid)
 }
 
-async function collect(peer: TestPeer): Promise<void> {
+async function collect(peer: SpawnedPeer): Promise<void> {
   const result = await call(peer, 'POST', '/ipfs/gc?local=true')
   if (/"error":"[^"]/u.test(result)) throw new Error(result)
 }
 
-async function whileCollecting(peer: TestPeer, work: () => Promise<void>): Promise<void> {
+async function whileCollecting(peer: SpawnedPeer, work: () => Promise<void>): Promise<void> {
   const done = new AbortController()
   const collecting = async (): Promise<void> => {
     while (!done.signal.aborted) await collect(peer)
@@ -45,25 +45,25 @@ async function whileCollecting(peer: TestPeer, work: () => Promise<void>): Promi
 }
 
 /** Undefined if the peer does not store the file. */
-async function stored(peer: TestPeer, cid: string): Promise<Buffer | undefined> {
+async function stored(peer: SpawnedPeer, cid: string): Promise<Buffer | undefined> {
   const response = await peer.fetch(`/ipfs/${cid}`, { headers: { 'cache-control': 'only-if-cached' } })
   const bytes = Buffer.from(await response.arrayBuffer())
   return response.ok ? bytes : undefined
 }
 
-async function pinned(peer: TestPeer, cid: string): Promise<void> {
+async function pinned(peer: SpawnedPeer, cid: string): Promise<void> {
   const isPinned = async (): Promise<boolean> => Object.values(await peer.statuses(cid)).includes('pinned')
   await until(`${cid} is pinned`, isPinned, { pauseMs: 10, timeoutMs: 20_000 })
 }
 
-async function addUser(peer: TestPeer, name: string, ...flags: string[]): Promise<string> {
+async function addUser(peer: SpawnedPeer, name: string, ...flags: string[]): Promise<string> {
   return (JSON.parse(await peer.must('users', 'add', name, '--json', ...flags)) as { token: string }).token
 }
 
 describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('a peer with %s', (kind) => {
-  const cluster = new TestCluster()
+  const cluster = new SpawnedCluster()
   let kubo: TestKubo | undefined
-  let peer: TestPeer
+  let peer: SpawnedPeer
 
   beforeAll(async () => {
     kubo = kind === 'Kubo' ? await TestKubo.start() : undefined
@@ -153,7 +153,7 @@ describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('
 
 describe('a user with a quota', () => {
   it('cannot fill the disk, with uploads that have no pin or that never end', async () => {
-    await using cluster = await TestCluster.of(1)
+    await using cluster = await SpawnedCluster.of(1)
     const peer = cluster.peer(1)
     await peer.stop()
     await peer.start({ PINSET_IPFS_STORAGE_MAX: '20MB' })
@@ -190,7 +190,7 @@ describe('a peer that starts alone after a power cut', () => {
   const UNSYNCED = ['consensus/state-*', 'tracker']
 
   /** Runs `work` on all peers, and then loses its unsynced writes. */
-  async function cutAfter(cluster: TestCluster, work: () => Promise<unknown>): Promise<void> {
+  async function cutAfter(cluster: SpawnedCluster, work: () => Promise<unknown>): Promise<void> {
     await cluster.agree()
     await Promise.all(cluster.peers.map((peer) => peer.stop()))
     for (const { directory } of cluster.peers) {
@@ -212,7 +212,7 @@ describe('a peer that starts alone after a power cut', () => {
   }
 
   it('keeps the files of its log, and still collects garbage', async () => {
-    await using cluster = await TestCluster.of(2)
+    await using cluster = await SpawnedCluster.of(2)
     const [peer, other] = [cluster.peer(1), cluster.peer(2)]
     const [garbage, forAll, forOther] = [randomBytes(1000), randomBytes(1000), randomBytes(1000)]
     await upload(peer, [randomBytes(1000)])
@@ -245,7 +245,7 @@ describe('a peer that starts alone after a power cut', () => {
   })
 
   it('deletes nothing if its log is damaged', async () => {
-    await using cluster = await TestCluster.of(1)
+    await using cluster = await SpawnedCluster.of(1)
     const peer = cluster.peer(1)
     const file = randomBytes(1000)
     let cid = ''
@@ -260,7 +260,7 @@ describe('a peer that starts alone after a power cut', () => {
   })
 
   it('accepts no token and serves no site or link that its log may have ended', async () => {
-    await using cluster = await TestCluster.of(2)
+    await using cluster = await SpawnedCluster.of(2)
     const peer = cluster.peer(1)
     const tokens = [await addUser(peer, 'stays', '--scope', 'read'), await addUser(peer, 'goes', '--scope', 'read')]
     const links: string[] = []

@@ -5,8 +5,8 @@ import { build } from 'vite'
 import { describe, expect, it } from 'vitest'
 
 import { hasBrowser, launchBrowser } from '../support/processes/browser.ts'
-import { TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
 import { writeFiles } from '../support/processes/sample-files.ts'
+import { SpawnedCluster, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 
 const DOMAIN = 'shop.example'
 const ICONS = 300
@@ -49,10 +49,10 @@ const shownOn = (page: Page): Promise<unknown> =>
 
 describe.skipIf(!hasBrowser)('a published Vite build (N=3)', () => {
   it('survives the reload of a deep link, a new version, a rollback, and the loss of the peer that it was added on', async () => {
-    await using cluster = await TestCluster.of(3)
+    await using cluster = await SpawnedCluster.of(3)
     const [a, b, c] = [cluster.peer(1), cluster.peer(2), cluster.peer(3)]
-    const urlOn = (peer: TestPeer): string => `http://${DOMAIN}:${new URL(peer.runFile.gateway ?? '').port}`
-    const serves = (peer: TestPeer, version: number): Promise<boolean> =>
+    const urlOn = (peer: SpawnedPeer): string => `http://${DOMAIN}:${new URL(peer.runFile.gateway ?? '').port}`
+    const serves = (peer: SpawnedPeer, version: number): Promise<boolean> =>
       until(`${peer.name} serves version ${version}`, async () =>
         (await (await peer.fetch('/domains')).text()).includes(`"version":${version}`),
       )

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFil
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { bytesOf, inlineCidOf, TestCluster, type TestPeer, until } from '../support/processes/harness.ts'
+import { bytesOf, inlineCidOf, SpawnedCluster, type SpawnedPeer, until } from '../support/processes/spawned-cluster.ts'
 import { hasWine, WindowsPeer, Wine } from '../support/wine/wine.ts'
 
 const LARGE = Buffer.from(bytesOf('large', 1_500_000)).toString('hex')
@@ -22,7 +22,7 @@ function readFolder(folder: string): Record<string, string> {
   return Object.fromEntries(paths.map((path) => [path.slice(folder.length + 1), readFileSync(path, 'utf8')]))
 }
 
-async function allPinned(peer: TestPeer, copies: number): Promise<void> {
+async function allPinned(peer: SpawnedPeer, copies: number): Promise<void> {
   for (const cid of await peer.pins()) {
     await until(`${cid} has ${copies} copies`, async () => {
       return Object.values(await peer.statuses(cid)).filter((status) => status === 'pinned').length === copies
@@ -65,7 +65,7 @@ describe.runIf(hasWine)('a peer on Windows', { timeout: 300_000 }, () => {
   })
 
   it('forms a cluster with two Linux peers, names the files that it cannot save, and leaves', async () => {
-    await using cluster = await TestCluster.of(2)
+    await using cluster = await SpawnedCluster.of(2)
     const [first, second] = [cluster.peer(1), cluster.peer(2)]
     const peer = new WindowsPeer('office', wine)
     await peer.must(

@@ -6,7 +6,7 @@ import { afterAll, describe, expect, it, onTestFailed } from 'vitest'
 import { Context } from '../../packages/cli/src/context.ts'
 import type { Io } from '../../packages/cli/src/io.ts'
 import { createProgram } from '../../packages/cli/src/program.ts'
-import { cidText, folderToCar, startPeer, type TestPeer, until } from '../support/peers/index.ts'
+import { cidText, folderToCar, type InProcessPeer, startPeer, until } from '../support/peers/index.ts'
 import { isWindows } from '../support/tools.ts'
 
 const CID = await cidText('new')
@@ -93,7 +93,7 @@ const ONLY_READ =
 /** These commands take only switches, or only start a check or a repair. */
 const WITHOUT_VALUES = 'cluster new-secret,cluster recover,cluster resume,down,ipfs gc,leave,rebalance,recover,verify'
 
-let peer: TestPeer
+let peer: InProcessPeer
 let home: string
 await startFilledPeer()
 afterAll(() => peer.stop())

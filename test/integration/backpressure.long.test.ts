@@ -6,14 +6,21 @@ import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { THROTTLE_DEFAULTS, WriteThrottle } from '../../packages/catalog/src/writes/write-throttle.ts'
 import { MemberReports } from '../../packages/members/src/reports/member-reports.ts'
 import { TRACKER_DEFAULTS } from '../../packages/tracker/src/context.ts'
-import { blocksToCar, cidOf, startCluster, type TestCluster, type TestPeer, until } from '../support/peers/index.ts'
+import {
+  blocksToCar,
+  cidOf,
+  type InProcessCluster,
+  type InProcessPeer,
+  startCluster,
+  until,
+} from '../support/peers/index.ts'
 import { override } from '../support/peers/overrides.ts'
 
 const HOUR_MS = 3_600_000
 const { maxBacklog, pinsPerCheck } = THROTTLE_DEFAULTS
 
 describe('a writer', () => {
-  let peers: TestCluster['peers']
+  let peers: InProcessCluster['peers']
   let pins = 0
 
   beforeAll(async () => {
@@ -33,7 +40,7 @@ describe('a writer', () => {
   })
 
   /** Pins enough new CIDs for one check of the voters. */
-  async function pinList(writer: TestPeer, content: 'stored' | 'absent'): Promise<void> {
+  async function pinList(writer: InProcessPeer, content: 'stored' | 'absent'): Promise<void> {
     const texts = Array.from({ length: pinsPerCheck }, (_, at) => `file ${pins + at}`)
     pins += texts.length
     const blocks = await Promise.all(texts.map(async (text) => ({ cid: await cidOf(text), bytes: Buffer.from(text) })))

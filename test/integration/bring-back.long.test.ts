@@ -8,7 +8,7 @@ import { describe, expect, it, vi } from 'vitest'
 
 import { PinsetConsensus } from '../../packages/consensus/src/pinset-consensus.ts'
 import { PoolMembers } from '../../packages/placement/src/pool/members/pool-members.ts'
-import { startPeer, type TestPeer, until } from '../support/peers/index.ts'
+import { type InProcessPeer, startPeer, until } from '../support/peers/index.ts'
 import { filesOnDisk, findShards, randomFiles, startPool } from '../support/peers/pool.ts'
 
 const FILE_BYTES = 100_000
@@ -19,12 +19,12 @@ const LAYOUTS = {
   'whole pins': { limits: [2, 2, 2, 2], copies: 1, counts: [15, 15, 15, 15] },
 }
 
-async function writeBackup(peer: TestPeer): Promise<string> {
+async function writeBackup(peer: InProcessPeer): Promise<string> {
   return join(await peer.writeFiles({ 'pins.backup': await buffer(peer.cluster.backup()) }), 'pins.backup')
 }
 
 /** The leader allocates by the last reports that it has got, and any peer may lead. */
-async function untilReportedEmpty(peers: readonly TestPeer[]): Promise<void> {
+async function untilReportedEmpty(peers: readonly InProcessPeer[]): Promise<void> {
   for (const { cluster } of peers) {
     await until(async () => {
       const infos = await Array.fromAsync(cluster.peers())
@@ -139,7 +139,7 @@ describe('removed pins', { timeout: 180_000 }, () => {
   it('come back with their rest if a member deletes blocks after the plan', async () => {
     await using pool = await fillPool({ limits: [1.5, 1.5, 1.5], copies: 1, counts: [30] })
     await pool.removeAll()
-    const [peer, other] = pool.peers as [TestPeer, TestPeer]
+    const [peer, other] = pool.peers as [InProcessPeer, InProcessPeer]
     let collection: Promise<unknown> | undefined
     const protect = Reflect.get(PoolMembers.prototype, 'protect')
     using _ = vi.spyOn(PoolMembers.prototype, 'protect').mockImplementation(async function (

@@ -6,19 +6,19 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
 import { PinTracker } from '../../packages/tracker/src/pin-tracker.ts'
-import { startCluster, type TestCluster, type TestPeer, until } from '../support/peers/index.ts'
+import { type InProcessCluster, type InProcessPeer, startCluster, until } from '../support/peers/index.ts'
 import { randomFiles } from '../support/peers/pool.ts'
 
 describe('a member with a broken disk', { timeout: 180_000 }, () => {
-  let cluster: TestCluster
-  let healthy: TestPeer
-  let broken: TestPeer
+  let cluster: InProcessCluster
+  let healthy: InProcessPeer
+  let broken: InProcessPeer
   const listProblems = (): string =>
     (healthy.cluster.clusterStatus().ipfsProblems ?? []).map(({ message }) => message).join()
 
   beforeAll(async () => {
     cluster = await startCluster(2)
-    ;[healthy, broken] = cluster.peers as [TestPeer, TestPeer]
+    ;[healthy, broken] = cluster.peers as [InProcessPeer, InProcessPeer]
   }, 180_000)
   afterAll(() => cluster.stop())
 

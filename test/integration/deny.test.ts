@@ -3,9 +3,9 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { cidText, startPeer, type TestPeer, until } from '../support/peers/index.ts'
+import { cidText, type InProcessPeer, startPeer, until } from '../support/peers/index.ts'
 
-let peer: TestPeer
+let peer: InProcessPeer
 
 beforeAll(async () => {
   peer = await startPeer()

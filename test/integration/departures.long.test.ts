@@ -4,14 +4,16 @@ import { CID } from 'multiformats/cid'
 import { describe, expect, it, vi } from 'vitest'
 
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
-import { cidOf, send, startCluster, type TestPeer, until } from '../support/peers/index.ts'
+import { cidOf, type InProcessPeer, send, startCluster, until } from '../support/peers/index.ts'
 import { findShards, randomFiles, startPool } from '../support/peers/pool.ts'
 
-const probe = async (peer: TestPeer, path: string): Promise<number> => (await send(`${peer.urls.api}${path}`)).status
-const untilYes = (peer: TestPeer, path: string): Promise<void> => until(async () => (await probe(peer, path)) === 200)
+const probe = async (peer: InProcessPeer, path: string): Promise<number> =>
+  (await send(`${peer.urls.api}${path}`)).status
+const untilYes = (peer: InProcessPeer, path: string): Promise<void> =>
+  until(async () => (await probe(peer, path)) === 200)
 
 /** Asks all peers, because only the leader counts copies. */
-function untilMetric(peers: readonly TestPeer[], line: string): Promise<void> {
+function untilMetric(peers: readonly InProcessPeer[], line: string): Promise<void> {
   return until(async () => {
     const texts = await Promise.all(peers.map((peer) => peer.cluster.metrics()))
     return texts.join().includes(`\n${line}\n`)
@@ -47,7 +49,7 @@ describe('a departure', { timeout: 180_000 }, () => {
   it('is refused for the only copy of an upload, and not for its remains after the loss', async () => {
     const slow = { 'cluster.uploadBytesPerSecond': 100_000, 'api.requireLogin': true }
     await using cluster = await startCluster([{}, {}, {}, slow])
-    const [first, , , last] = cluster.peers as [TestPeer, TestPeer, TestPeer, TestPeer]
+    const [first, , , last] = cluster.peers as [InProcessPeer, InProcessPeer, InProcessPeer, InProcessPeer]
     await last.add('root', 'name=photos', randomFiles(100, 50_000))
 
     const [stranger, operator] = await Promise.all([send(`${last.urls.api}/may-go`), last.ask('root', 'GET /may-go')])
@@ -67,8 +69,8 @@ describe('a departure', { timeout: 180_000 }, () => {
   it.skipIf(!hasKubo)('is refused for an unverified source, and right after the loss of the other node', async () => {
     await using kubo = await TestKubo.start()
     await using cluster = await startCluster([{}, {}, { 'ipfs.api': kubo.socket }])
-    const [first, second, last] = cluster.peers as [TestPeer, TestPeer, TestPeer]
-    const judge = async ({ peerId }: TestPeer): Promise<string | undefined> =>
+    const [first, second, last] = cluster.peers as [InProcessPeer, InProcessPeer, InProcessPeer]
+    const judge = async ({ peerId }: InProcessPeer): Promise<string | undefined> =>
       (await first.admin.departures()).members.find((each) => each.peerId === peerId)?.verdict
     const { '': root } = await first.add('root', `replication=2&user-allocations=${first.peerId},${second.peerId}`, {
       a: 'a',
@@ -91,7 +93,7 @@ describe('a departure', { timeout: 180_000 }, () => {
   it.skipIf(!hasKubo)('holds up `peers rm` of an unverified source, until another peer has the content', async () => {
     await using kubo = await TestKubo.start()
     await using cluster = await startCluster([{}, { 'ipfs.api': kubo.socket }])
-    const [first, source] = cluster.peers as [TestPeer, TestPeer]
+    const [first, source] = cluster.peers as [InProcessPeer, InProcessPeer]
     first.breakWrites()
     const cid = await kubo.add('only on the Kubo', 'pin=true')
     await first.ask('root', `POST /pins/${cid}?replication=1&user-allocations=${first.peerId}`)
@@ -119,7 +121,7 @@ describe('a departure', { timeout: 180_000 }, () => {
 
   it('by force leaves pins incomplete while the others lack room', async () => {
     await using pool = await startPool([4, 4, 4])
-    const [peer, , lost] = pool.peers as [TestPeer, TestPeer, TestPeer]
+    const [peer, , lost] = pool.peers as [InProcessPeer, InProcessPeer, InProcessPeer]
     const folder = await peer.writeFiles(randomFiles(45, 100_000))
     const root = (await peer.must(['add', '-Q', '--name', 'photos', '--replication', '2', '--wait', folder])).trim()
     const { '': notes } = await peer.add('root', 'name=notes&replication=3', { a: 'a' })
@@ -142,7 +144,7 @@ describe('a departure', { timeout: 180_000 }, () => {
 
   it('is refused if it would end the quorum, and a peer serves without a quorum', async () => {
     await using cluster = await startCluster(3)
-    const [first, second, third] = cluster.peers as [TestPeer, TestPeer, TestPeer]
+    const [first, second, third] = cluster.peers as [InProcessPeer, InProcessPeer, InProcessPeer]
     const { '': site } = await first.add('root', 'visibility=public', { 'index.html': 'home' })
     await first.untilPinned(site)
 

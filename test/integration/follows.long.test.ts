@@ -13,9 +13,9 @@ import {
   blocksToCar,
   cidText,
   folderToCar,
+  type InProcessPeer,
   multipart,
   startPeer,
-  type TestPeer,
   until,
 } from '../support/peers/index.ts'
 
@@ -605,7 +605,7 @@ describe('a volunteer', () => {
 
 describe('after the restore of their source', () => {
   /** @returns the IPNS names of the site and of the list, when both show this version. */
-  async function publish(peer: TestPeer, cid: string): Promise<string[]> {
+  async function publish(peer: InProcessPeer, cid: string): Promise<string[]> {
     const site = (await peer.admin.addPublication({ name: 'site' })).publication.ipnsName
     const list = (await peer.admin.addPublication({ isList: true })).publication.ipnsName
     await until(async () => (await peer.visit(`/routing/v1/ipns/${site}`)).text.includes(cid))

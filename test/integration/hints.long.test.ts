@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { afterAll, describe, expect, it } from 'vitest'
 
-import { cidText, startPeer, type TestPeer, until } from '../support/peers/index.ts'
+import { cidText, type InProcessPeer, startPeer, until } from '../support/peers/index.ts'
 
 const peer = await startPeer()
 afterAll(peer.stop)
@@ -24,7 +24,7 @@ function findCommands(text: string): string[] {
   return Array.from(text.matchAll(/`pinset (.*?)`/gu), ([, command = '']) => command)
 }
 
-async function findProblem(on: TestPeer, name: string): Promise<string> {
+async function findProblem(on: InProcessPeer, name: string): Promise<string> {
   return (await Array.fromAsync(on.admin.publications())).find((each) => each.name === name)?.problem ?? ''
 }
 

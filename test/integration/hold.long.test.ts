@@ -11,30 +11,30 @@ import { buffer } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
 import { LeaderJobs } from '../../packages/sharing/src/leader-jobs.ts'
-import { type PeerOptions, send, startPeer, type TestPeer, until } from '../support/peers/index.ts'
+import { type InProcessPeer, type PeerOptions, send, startPeer, until } from '../support/peers/index.ts'
 
 const RESUME = 'pinset cluster resume'
 const AT_DOMAIN = { headers: { host: 'site.test' } }
 
-async function addPage(peer: TestPeer, query: string, text: string): Promise<string> {
+async function addPage(peer: InProcessPeer, query: string, text: string): Promise<string> {
   const { '': cid } = await peer.add('root', query, { 'index.html': text })
   await peer.untilPinned(cid)
   return cid
 }
 
-async function restore(old: TestPeer, options?: PeerOptions): Promise<TestPeer> {
+async function restore(old: InProcessPeer, options?: PeerOptions): Promise<InProcessPeer> {
   return await startPeer({ ...options, backup: await buffer(old.cluster.backup()), tokens: old.tokens })
 }
 
-async function isPinned(peer: TestPeer, cid: string): Promise<boolean> {
+async function isPinned(peer: InProcessPeer, cid: string): Promise<boolean> {
   return (await peer.ask('root', `GET /allocations/${cid}`)).status === 200
 }
 
-async function findPublication(peer: TestPeer, key: string) {
+async function findPublication(peer: InProcessPeer, key: string) {
   return (await Array.fromAsync(peer.admin.publications())).find(({ ipnsName }) => ipnsName === key)
 }
 
-async function findAddress(peer: TestPeer): Promise<string> {
+async function findAddress(peer: InProcessPeer): Promise<string> {
   return String((await peer.cluster.id()).ipfs?.addresses[0])
 }
 
@@ -64,9 +64,9 @@ describe('a restored cluster', () => {
   const keys = { site: '', blog: '', photo: '', list: '' }
   const cids = { site: '', newerSite: '', blog: '', newerBlog: '', photo: '', draft: '', expiring: '' }
   let routing: Awaited<ReturnType<typeof startRoutingServer>>
-  let old: TestPeer
-  let peer: TestPeer
-  let outsider: TestPeer
+  let old: InProcessPeer
+  let peer: InProcessPeer
+  let outsider: InProcessPeer
   let link: string
   let listSequence: string | undefined
 
@@ -231,7 +231,7 @@ describe('a restored cluster', () => {
 })
 
 describe('the hold', () => {
-  const probe = async (peer: TestPeer): Promise<number> => (await peer.visit('/ipfs/bafkqaaa')).status
+  const probe = async (peer: InProcessPeer): Promise<number> => (await peer.visit('/ipfs/bafkqaaa')).status
 
   it('learns from the old disk what was removed or kept since the backup', async () => {
     await using old = await startPeer()

@@ -4,12 +4,12 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
 import { serve } from '../../packages/sources/test/web-server.ts'
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
-import { type Ran, startPeer, type TestPeer, until } from '../support/peers/index.ts'
+import { type InProcessPeer, type Ran, startPeer, until } from '../support/peers/index.ts'
 
 describe.skipIf(!hasKubo)('the MFS of a Kubo', { timeout: 120_000 }, () => {
   const stack = new AsyncDisposableStack()
   let kubo: TestKubo
-  let peer: TestPeer
+  let peer: InProcessPeer
 
   beforeAll(async () => {
     kubo = stack.use(await TestKubo.start())

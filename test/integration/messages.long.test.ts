@@ -13,7 +13,7 @@ import { afterAll, describe, expect, it } from 'vitest'
 import { dagCbor } from '../../packages/dag/src/codecs/ipld-codecs.ts'
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
 import { packedBlocks } from '../support/pack-files.ts'
-import { blocksToCar, cidText, OTHER_PEER_IDS, startPeer, type TestPeer } from '../support/peers/index.ts'
+import { blocksToCar, cidText, type InProcessPeer, OTHER_PEER_IDS, startPeer } from '../support/peers/index.ts'
 
 const warnings: string[] = []
 const peer = await startPeer({ logger: { ...silentLogger, warn: (message) => void warnings.push(message) } })
@@ -22,7 +22,7 @@ afterAll(peer.stop)
 const DEAD_ORIGIN = `/ip4/127.0.0.1/tcp/1/p2p/${OTHER_PEER_IDS[0]}`
 const SOON = { timeout: 20_000, interval: 200 }
 
-async function readError(on: TestPeer, cid: string): Promise<string | undefined> {
+async function readError(on: InProcessPeer, cid: string): Promise<string | undefined> {
   return (await on.cluster.status(CID.parse(cid))).peers[0]?.error
 }
 

@@ -6,20 +6,20 @@ import { serve } from '../../packages/sources/test/web-server.ts'
 import {
   blocksToCar,
   folderToCar,
+  type InProcessCluster,
+  type InProcessPeer,
   startCluster,
-  type TestCluster,
-  type TestPeer,
   until,
 } from '../support/peers/index.ts'
 import { fail, hang } from '../support/peers/overrides.ts'
 
 describe('a named gateway', { timeout: 120_000 }, () => {
-  let cluster: TestCluster
-  let last: TestPeer
+  let cluster: InProcessCluster
+  let last: InProcessPeer
 
   beforeAll(async () => {
     cluster = await startCluster(3)
-    last = cluster.peers.at(-1) as TestPeer
+    last = cluster.peers.at(-1) as InProcessPeer
   }, 120_000)
   afterAll(() => cluster.stop())
 

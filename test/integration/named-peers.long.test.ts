@@ -2,13 +2,13 @@
 import { describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
-import { blocksToCar, folderToCar, multipart, startCluster, type TestPeer, until } from '../support/peers/index.ts'
+import { blocksToCar, folderToCar, type InProcessPeer, multipart, startCluster, until } from '../support/peers/index.ts'
 import { bytesOnDisk, filesOnDisk, randomFiles, startPool } from '../support/peers/pool.ts'
 
 const MB = 1e6
-type Three = [TestPeer, TestPeer, TestPeer]
+type Three = [InProcessPeer, InProcessPeer, InProcessPeer]
 
-async function switchOff(peer: TestPeer, observer: TestPeer): Promise<void> {
+async function switchOff(peer: InProcessPeer, observer: InProcessPeer): Promise<void> {
   await peer.shutDown()
   await until(() => observer.cluster.clusterStatus().members.some(({ reachable }) => !reachable))
 }

@@ -4,7 +4,7 @@ import { cpSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
-import { startPeer, type TestPeer, until } from '../support/peers/index.ts'
+import { type InProcessPeer, startPeer, until } from '../support/peers/index.ts'
 
 const DATABASES = ['consensus', 'tracker']
 
@@ -16,7 +16,7 @@ function copyDatabases(from: string, to: string): void {
 }
 
 /** Runs `work`, and then starts the peer with the databases from before. */
-async function undo(peer: TestPeer, work: () => Promise<unknown>): Promise<void> {
+async function undo(peer: InProcessPeer, work: () => Promise<unknown>): Promise<void> {
   const saved = `${peer.directory}-saved`
   await peer.restart({ whileStopped: () => copyDatabases(peer.directory, saved) })
   await work()

@@ -7,7 +7,7 @@ import { allocationsOf } from '@pinset/model'
 import type { Browser, Locator, Page, Route } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
-import { cidText, type TestCluster, type TestPeer, until, type UserName } from '../support/peers/index.ts'
+import { cidText, type InProcessCluster, type InProcessPeer, until, type UserName } from '../support/peers/index.ts'
 import { hang, override } from '../support/peers/overrides.ts'
 import { findShards, randomFiles, startPool } from '../support/peers/pool.ts'
 import { complaintsOf, expectAccessible, hasBrowser, launchBrowser } from '../support/processes/browser.ts'
@@ -16,8 +16,8 @@ const WAIT = { timeout: 30_000 }
 const PHONE = { width: 360, height: 640 }
 const DESKTOP = { width: 1100, height: 800 }
 
-let pool: TestCluster
-let peer: TestPeer
+let pool: InProcessCluster
+let peer: InProcessPeer
 let browser: Browser
 let page: Page
 let complaints: string[]
@@ -328,7 +328,7 @@ describe.skipIf(!hasBrowser)('changes on the web page', { timeout: 180_000 }, ()
   it('removes a running machine only when another one has its content', async () => {
     const { name, peerId } = members().find((member) => member.peerId !== peer.peerId) as MemberStatus
     for (const { id } of await Array.fromAsync(peer.admin.requests())) await peer.admin.rmRequest(id)
-    const other = pool.peers.find((each) => each.peerId === peerId) as TestPeer
+    const other = pool.peers.find((each) => each.peerId === peerId) as InProcessPeer
     const query = `name=thesis&replication=1&user-allocations=${peerId}`
     await other.untilPinned((await other.add('root', query, { text: 'the only copy' }))[''])
     const twice = await add('twice', 'twice', 'replication=2')

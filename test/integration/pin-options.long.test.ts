@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { cidText, startCluster, type TestCluster, type TestPeer, until } from '../support/peers/index.ts'
+import { cidText, type InProcessCluster, type InProcessPeer, startCluster, until } from '../support/peers/index.ts'
 
 interface PinJson {
   readonly cid: string
@@ -16,9 +16,9 @@ interface PinJson {
   readonly replication_factor_min: number
 }
 
-let cluster: TestCluster
-let peer: TestPeer
-let other: TestPeer
+let cluster: InProcessCluster
+let peer: InProcessPeer
+let other: InProcessPeer
 
 /** Adds a file with this text, and returns its CID. */
 async function add(text: string, ...flags: readonly string[]): Promise<string> {
@@ -46,19 +46,19 @@ async function readStatuses(cid: string): Promise<Record<string, string>> {
   return Object.fromEntries(peers.map(({ peerId, status }) => [peerId, status]))
 }
 
-function findNodePin({ node }: TestPeer, cid: string): PinMode | undefined {
+function findNodePin({ node }: InProcessPeer, cid: string): PinMode | undefined {
   const pin = node.pins.table.get(CID.parse(cid))
   return pin && (pin.isRecursive ? 'recursive' : 'direct')
 }
 
-const isOnIpfsNode = (each: TestPeer, cid: string): boolean => findNodePin(each, cid) === 'recursive'
-const allocatedPeersOf = (cid: string): TestPeer[] => cluster.peers.filter((each) => isOnIpfsNode(each, cid))
+const isOnIpfsNode = (each: InProcessPeer, cid: string): boolean => findNodePin(each, cid) === 'recursive'
+const allocatedPeersOf = (cid: string): InProcessPeer[] => cluster.peers.filter((each) => isOnIpfsNode(each, cid))
 
 describe('options of pins on three peers', () => {
   beforeAll(async () => {
     cluster = await startCluster(3)
     peer = cluster.peers[0]
-    other = cluster.peers.at(1) as TestPeer
+    other = cluster.peers.at(1) as InProcessPeer
   })
   afterAll(() => cluster.stop())
 

@@ -2,14 +2,14 @@
 import { randomBytes } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
 
-import { startCluster, startPeer, type TestPeer, until } from '../support/peers/index.ts'
+import { type InProcessPeer, startCluster, startPeer, until } from '../support/peers/index.ts'
 
 const NAME_BYTES = 400_000
 const NAMES = ['a', 'b', 'c', 'd', 'e', 'f']
 const settings = { 'ipfs.storageMax': `${50 * NAME_BYTES}B` }
 
 /** Waits for all moves. Returns what each disk stores, in multiples of `NAME_BYTES`. */
-async function measure(peers: readonly TestPeer[], cids: readonly string[]): Promise<number[]> {
+async function measure(peers: readonly InProcessPeer[], cids: readonly string[]): Promise<number[]> {
   for (const peer of peers) {
     for (const cid of cids) await peer.untilPinned(cid)
   }

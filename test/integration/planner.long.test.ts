@@ -8,7 +8,7 @@ import { PassThrough } from 'node:stream'
 import { describe, expect, it, vi } from 'vitest'
 
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
-import { blocksToCar, folderToCar, startCluster, startPeer, type TestPeer, until } from '../support/peers/index.ts'
+import { blocksToCar, folderToCar, type InProcessPeer, startCluster, startPeer, until } from '../support/peers/index.ts'
 import { PackReads } from '../support/peers/pack-reads.ts'
 import { bytesOnDisk, filesOnDisk, findShards, findWrongFiles, randomFiles, startPool } from '../support/peers/pool.ts'
 
@@ -17,7 +17,7 @@ type Files = Record<string, Buffer>
 const MB = 1e6
 const FILE_BYTES = 100_000
 
-async function add(peer: TestPeer, folder: string, ...flags: readonly string[]): Promise<string> {
+async function add(peer: InProcessPeer, folder: string, ...flags: readonly string[]): Promise<string> {
   const always = ['-Q', '--no-preserve', '--cid-version', '1', '--replication', '2', '--wait']
   return (await peer.must(['add', ...always, ...flags, folder])).trim()
 }
@@ -26,11 +26,11 @@ async function rewrite(folder: string, paths: readonly string[], bytes: number):
   for (const path of paths) await writeFile(join(folder, path), randomBytes(bytes))
 }
 
-function countCopies(peers: readonly TestPeer[], files: Files): number {
+function countCopies(peers: readonly InProcessPeer[], files: Files): number {
   return peers.flatMap((peer) => filesOnDisk(peer, files)).length / Object.keys(files).length
 }
 
-async function untilShardsComplete({ cluster }: TestPeer, root: string): Promise<void> {
+async function untilShardsComplete({ cluster }: InProcessPeer, root: string): Promise<void> {
   await vi.waitUntil(
     async () => {
       const { shards } = await cluster.status(CID.parse(root))
@@ -40,7 +40,7 @@ async function untilShardsComplete({ cluster }: TestPeer, root: string): Promise
   )
 }
 
-async function addAndRemove(peer: TestPeer, files: Files): Promise<void> {
+async function addAndRemove(peer: InProcessPeer, files: Files): Promise<void> {
   await peer.cluster.unpin(CID.parse(await add(peer, await peer.writeFiles(files), '--name', 'removed')))
 }
 
@@ -181,7 +181,7 @@ describe('an upload', { timeout: 240_000 }, () => {
     'from %s replaces removed content on its named peer only if it fits',
     async (way) => {
       await using pool = await startPool([1, 6, 20])
-      const [peer, named] = pool.peers as [TestPeer, TestPeer]
+      const [peer, named] = pool.peers as [InProcessPeer, InProcessPeer]
       const query = `replication=1&user-allocations=${named.peerId}`
       const removed = randomFiles(20, FILE_BYTES)
       const addVersion = async (files: Files): Promise<unknown> =>
@@ -204,7 +204,7 @@ describe('an upload', { timeout: 240_000 }, () => {
 
   it('for a named peer reserves its room before the first byte', async () => {
     await using pool = await startPool([5, 5])
-    const [peer, named] = pool.peers as [TestPeer, TestPeer]
+    const [peer, named] = pool.peers as [InProcessPeer, InProcessPeer]
     const { cid, blocks } = await folderToCar(randomFiles(35, FILE_BYTES))
     const car = blocksToCar([cid], blocks)
     const body = new PassThrough()
@@ -226,7 +226,10 @@ describe('an upload', { timeout: 240_000 }, () => {
     const [peer] = pool.peers
     const folder = await peer.writeFiles(randomFiles(30, FILE_BYTES))
     const { pin } = await peer.admin.get(await add(peer, folder))
-    const [off, running] = pool.peers.filter(({ peerId }) => isAllocatedTo(pin, peerId)) as [TestPeer, TestPeer]
+    const [off, running] = pool.peers.filter(({ peerId }) => isAllocatedTo(pin, peerId)) as [
+      InProcessPeer,
+      InProcessPeer,
+    ]
     await off.shutDown()
 
     expect(await running.admin.has([pin.cid], { pinnedCopies: 2 })).toEqual([true])
@@ -259,7 +262,7 @@ describe('an upload', { timeout: 240_000 }, () => {
 
   it('leaves the full peer of the pin that it updates', async () => {
     await using pool = await startPool([2, 1.8])
-    const [first, second] = pool.peers as [TestPeer, TestPeer]
+    const [first, second] = pool.peers as [InProcessPeer, InProcessPeer]
     const { '': old } = await first.add('root', 'replication=1', randomFiles(14, FILE_BYTES))
     await first.untilPinned(old)
 
@@ -312,7 +315,7 @@ describe('an upload', { timeout: 240_000 }, () => {
 
   it('deletes nothing if too few peers can write', async () => {
     await using pool = await startPool([3, 3])
-    const [peer, broken] = pool.peers as [TestPeer, TestPeer]
+    const [peer, broken] = pool.peers as [InProcessPeer, InProcessPeer]
     const removed = randomFiles(20, FILE_BYTES)
     await addAndRemove(peer, removed)
     broken.breakWrites()
@@ -451,7 +454,11 @@ describe('an upload', { timeout: 240_000 }, () => {
 
 describe('an import for a named peer', { timeout: 240_000 }, () => {
   /** The first peer is too small for the content. The named peer has 50 MB, and has removed 45 MB. */
-  async function importFrom(source: TestPeer, [peer, named]: readonly [TestPeer, TestPeer], removed: Files) {
+  async function importFrom(
+    source: InProcessPeer,
+    [peer, named]: readonly [InProcessPeer, InProcessPeer],
+    removed: Files,
+  ) {
     const { '': root } = await named.add('root', `replication=1&user-allocations=${named.peerId}`, removed)
     await named.untilPinned(root)
     await named.cluster.unpin(CID.parse(root))
@@ -465,7 +472,7 @@ describe('an import for a named peer', { timeout: 240_000 }, () => {
   it('replaces removed content also if it is too long to be read ahead', async () => {
     await using source = await startPeer()
     await using pool = await startPool([1, 50])
-    const peers = pool.peers as [TestPeer, TestPeer]
+    const peers = pool.peers as [InProcessPeer, InProcessPeer]
     const { '': root } = await source.add('root', 'name=data', randomFiles(42, MB))
 
     const { code } = await importFrom(source, peers, randomFiles(45, MB))
@@ -478,7 +485,7 @@ describe('an import for a named peer', { timeout: 240_000 }, () => {
   it('deletes nothing if it does not fit', async () => {
     await using source = await startPeer()
     await using pool = await startPool([1, 50])
-    const peers = pool.peers as [TestPeer, TestPeer]
+    const peers = pool.peers as [InProcessPeer, InProcessPeer]
     const removed = randomFiles(450, FILE_BYTES)
     await source.add('root', 'name=data', randomFiles(55, MB))
 
@@ -525,7 +532,7 @@ describe('the copies of a lost peer', { timeout: 400_000 }, () => {
 
   it('return as shards if only a part of them fits beside a whole version', async () => {
     await using pool = await startPool([8, 8, 3], settings)
-    const [peer, lost, small] = pool.peers as [TestPeer, TestPeer, TestPeer]
+    const [peer, lost, small] = pool.peers as [InProcessPeer, InProcessPeer, InProcessPeer]
     const files = { ...randomFiles(25, FILE_BYTES), ...randomFiles(10, FILE_BYTES, 'new') }
     const first = Object.fromEntries(Object.entries(files).slice(0, 25))
     await add(peer, await peer.writeFiles(first), '--name', 'data')
@@ -583,7 +590,7 @@ describe('the copies of a lost peer', { timeout: 400_000 }, () => {
     const shards = new Set(
       (await Promise.all(roots.map((root) => findShards(peer, root)))).flat().map(({ cid }) => String(cid)),
     )
-    const expectNoWaste = async (peers: readonly TestPeer[], step: string): Promise<void> => {
+    const expectNoWaste = async (peers: readonly InProcessPeer[], step: string): Promise<void> => {
       for (const root of roots) await untilShardsComplete(peer, root)
       await until(
         () =>

@@ -11,10 +11,10 @@ import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
 import {
   blocksToCar,
   folderToCar,
+  type InProcessPeer,
   readPinset,
   startCluster,
   startPeer,
-  type TestPeer,
   until,
 } from '../support/peers/index.ts'
 import { bytesOnDisk, findShards, findWrongFiles, randomFiles, startPool } from '../support/peers/pool.ts'
@@ -23,11 +23,11 @@ const MB = 1e6
 /** Two copies of 12 MB fit, but only as shards. */
 const SMALL_DISKS = [10, 10, 10]
 
-async function add(peer: TestPeer, path: string, ...flags: readonly string[]): Promise<string> {
+async function add(peer: InProcessPeer, path: string, ...flags: readonly string[]): Promise<string> {
   return (await peer.must(['add', '-Q', '--replication', '2', '--wait', ...flags, path])).trim()
 }
 
-async function untilSharded(peer: TestPeer, root: string): Promise<void> {
+async function untilSharded(peer: InProcessPeer, root: string): Promise<void> {
   await until(async () => (await findShards(peer, root)).length > 0)
   await peer.untilPinned(root)
 }
@@ -188,10 +188,11 @@ describe('a sharded pin', { timeout: 180_000 }, () => {
 
   it('is made private, removed and brought back as one, also for a peer that is off meanwhile', async () => {
     await using pool = await startPool(SMALL_DISKS)
-    const [peer, late] = pool.peers as [TestPeer, TestPeer]
+    const [peer, late] = pool.peers as [InProcessPeer, InProcessPeer]
     const files = randomFiles(12, MB)
     const { blocks } = await folderToCar(files)
-    const countPublic = ({ node }: TestPeer): number => blocks.filter(({ cid }) => node.access.isPublic(cid)).length
+    const countPublic = ({ node }: InProcessPeer): number =>
+      blocks.filter(({ cid }) => node.access.isPublic(cid)).length
     const { '': root } = await peer.add('root', 'replication=2&name=data&visibility=public', files)
     await untilSharded(peer, root)
     await until(() => countPublic(late) > 20)

@@ -4,20 +4,20 @@ import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 
 import { type PackedBlock, packedBlocks, rot } from '../support/pack-files.ts'
-import { startCluster, startPeer, type TestPeer, until } from '../support/peers/index.ts'
+import { type InProcessPeer, startCluster, startPeer, until } from '../support/peers/index.ts'
 import { randomFiles } from '../support/peers/pool.ts'
 
 const cluster = await startCluster(3)
 afterAll(() => cluster.stop())
 const [first] = cluster.peers
 
-async function add(query: string, files: Parameters<TestPeer['add']>[2]): Promise<string> {
+async function add(query: string, files: Parameters<InProcessPeer['add']>[2]): Promise<string> {
   const { '': cid } = await first.add('root', query, files)
   await first.untilPinned(cid)
   return cid
 }
 
-function hasCopy({ node }: TestPeer, cid: string): boolean {
+function hasCopy({ node }: InProcessPeer, cid: string): boolean {
   return node.pins.table.get(CID.parse(cid)) !== undefined
 }
 

@@ -18,9 +18,9 @@ import {
   blocksToCar,
   cidText,
   folderToCar,
+  type InProcessPeer,
   startCluster,
   startPeer,
-  type TestPeer,
   until,
 } from '../support/peers/index.ts'
 import { recordCalls } from '../support/peers/overrides.ts'
@@ -37,17 +37,17 @@ async function startOutsider(given: readonly Block[]) {
   return { ...server, blocks, heard, origins: [server.url] }
 }
 
-const findPin = async ({ cluster }: TestPeer, cid: string): Promise<Pin | undefined> =>
+const findPin = async ({ cluster }: InProcessPeer, cid: string): Promise<Pin | undefined> =>
   (await cluster.find([CID.parse(cid)])).records[0]?.pin
-const untilPrivate = (peer: TestPeer, cid: string): Promise<void> =>
+const untilPrivate = (peer: InProcessPeer, cid: string): Promise<void> =>
   until(async () => (await findPin(peer, cid))?.visibility === 'private')
-const isServed = async (peer: TestPeer, cid: string): Promise<boolean> =>
+const isServed = async (peer: InProcessPeer, cid: string): Promise<boolean> =>
   (await peer.visit(`/ipfs/${cid}?format=raw`)).status === 200 || peer.node.access.isPublic(CID.parse(cid))
-const storePart = (peer: TestPeer, blocks: readonly Block[]): Promise<unknown> =>
+const storePart = (peer: InProcessPeer, blocks: readonly Block[]): Promise<unknown> =>
   peer.admin.addCar([blocksToCar([], blocks)], { pin: { replicationFactorMin: -1, replicationFactorMax: -1 } })
 
 describe('a pin without a visibility', () => {
-  let peer: TestPeer
+  let peer: InProcessPeer
   beforeAll(async () => {
     peer = await startPeer()
   })
@@ -271,13 +271,13 @@ describe('a pin without a visibility', () => {
 
 describe('a pin without a visibility in a cluster', { timeout: 120_000 }, () => {
   const stack = new AsyncDisposableStack()
-  let [first, second, holder] = [] as unknown as [TestPeer, TestPeer, TestPeer]
+  let [first, second, holder] = [] as unknown as [InProcessPeer, InProcessPeer, InProcessPeer]
   beforeAll(async () => {
     ;[first, second = first, holder = first] = stack.use(await startCluster(3)).peers
   }, 120_000)
   afterAll(() => stack.disposeAsync())
 
-  const onlyOn = ({ peerId }: TestPeer) => ({
+  const onlyOn = ({ peerId }: InProcessPeer) => ({
     replicationFactorMin: 1,
     replicationFactorMax: 1,
     userAllocations: [peerId],
@@ -469,7 +469,7 @@ describe('a pin without a visibility in a cluster', { timeout: 120_000 }, () => 
 describe('the cut of a pin without a visibility', { timeout: 120_000 }, () => {
   const ONE_COPY = { replicationFactorMin: 1, replicationFactorMax: 1 }
   const SMALL_DISKS = { settings: { 'ipfs.storageMax': '6MB' } }
-  const untilSharded = (peer: TestPeer, cid: string): Promise<void> =>
+  const untilSharded = (peer: InProcessPeer, cid: string): Promise<void> =>
     until(async () => shardsOf(await findPin(peer, cid)) !== undefined)
 
   it('waits for a silent member that may know its top as foreign', async () => {

@@ -9,11 +9,11 @@ import {
   blocksToCar,
   type Files,
   folderToCar,
+  type InProcessPeer,
   json,
   multipart,
   startCluster,
   startPeer,
-  type TestPeer,
   until,
 } from '../support/peers/index.ts'
 
@@ -31,7 +31,7 @@ const listDomains = (name: string): Promise<string[]> =>
   Array.fromAsync(peer.admin.domains({ name }), ({ domain }) => domain)
 
 /** Sends a pin without a visibility, and returns the visibility that its report gives it. */
-async function pinAndSettle(asked: TestPeer, path: string, meanwhile?: () => unknown): Promise<unknown> {
+async function pinAndSettle(asked: InProcessPeer, path: string, meanwhile?: () => unknown): Promise<unknown> {
   let pin = json(await asked.ask('root', `POST /pins/${path}`))
   await meanwhile?.()
   await until(async () => {
@@ -124,18 +124,18 @@ describe('the blocks of an upload that got no pin', () => {
 
   /** Each leaves blocks on the peer, and returns a CID of them. */
   const UPLOADS = {
-    async refused(holder: TestPeer): Promise<string> {
+    async refused(holder: InProcessPeer): Promise<string> {
       const folder = await folderToCar(SITE)
       expect((await holder.ask('root', 'POST /add?visibility=public', car(folder.car))).text).toContain('.env')
       return folder.cid
     },
-    async 'refused beside a direct pin'(holder: TestPeer): Promise<string> {
+    async 'refused beside a direct pin'(holder: InProcessPeer): Promise<string> {
       const folder = await folderToCar(SITE)
       await holder.ask('root', `POST /pins/${folder.cid}?mode=direct`)
       await UPLOADS.refused(holder)
       return String(folder.blocks[0]?.cid)
     },
-    async incomplete(holder: TestPeer): Promise<string> {
+    async incomplete(holder: InProcessPeer): Promise<string> {
       const { cid, blocks } = await folderToCar(SITE)
       const [first, ...others] = blocks
       expect((await holder.ask('root', 'POST /add', car(blocksToCar([cid], others)))).text).toContain(
@@ -143,13 +143,13 @@ describe('the blocks of an upload that got no pin', () => {
       )
       return cid
     },
-    async dropped(holder: TestPeer): Promise<string> {
+    async dropped(holder: InProcessPeer): Promise<string> {
       const [site, page] = await Promise.all([folderToCar(SITE), folderToCar({ page: 'harmless' })])
       const body = blocksToCar([page.cid], [...page.blocks, ...site.blocks])
       expect((await holder.ask('root', 'POST /add?visibility=public', car(body))).text).toContain('dropped_blocks')
       return site.cid
     },
-    async 'refused, with blocks from long ago'(holder: TestPeer): Promise<string> {
+    async 'refused, with blocks from long ago'(holder: InProcessPeer): Promise<string> {
       const { cid, blocks } = await folderToCar(SITE)
       using transfer = holder.node.store.begin()
       for (const block of blocks) await transfer.put(block.cid, block.bytes)
@@ -159,14 +159,14 @@ describe('the blocks of an upload that got no pin', () => {
       )
       return cid
     },
-    async unchecked(holder: TestPeer): Promise<string> {
+    async unchecked(holder: InProcessPeer): Promise<string> {
       const [site, page] = await Promise.all([folderToCar(SITE), folderToCar({ page: 'harmless' })])
       await holder.ask('root', 'POST /add?visibility=public', car(page.car))
       const body = blocksToCar([page.cid], site.blocks)
       expect((await holder.ask('root', 'POST /add?visibility=public', car(body))).text).toContain('unchecked_blocks')
       return site.cid
     },
-    async 'a part'(holder: TestPeer): Promise<string> {
+    async 'a part'(holder: InProcessPeer): Promise<string> {
       const { cid, blocks } = await folderToCar(SITE)
       expect((await holder.ask('root', 'POST /add', car(blocksToCar([], blocks)))).status).toBe(204)
       return cid

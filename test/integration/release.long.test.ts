@@ -7,16 +7,16 @@ import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { packedBlocks, rot } from '../support/pack-files.ts'
-import { type Files, startCluster, type TestCluster, type TestPeer, until } from '../support/peers/index.ts'
+import { type Files, type InProcessCluster, type InProcessPeer, startCluster, until } from '../support/peers/index.ts'
 import { PackReads } from '../support/peers/pack-reads.ts'
 import { bytesOnDisk, findShards, randomFiles } from '../support/peers/pool.ts'
 import type { SlowRelease } from './slow-release.ts'
 
-function soundBlocks({ directory }: TestPeer, content: Buffer): ReturnType<typeof packedBlocks> {
+function soundBlocks({ directory }: InProcessPeer, content: Buffer): ReturnType<typeof packedBlocks> {
   return packedBlocks(join(directory, 'ipfs')).filter(({ bytes, isSound }) => isSound && bytes.equals(content))
 }
 
-async function addVersion(peer: TestPeer, query: string, files: Files): Promise<string> {
+async function addVersion(peer: InProcessPeer, query: string, files: Files): Promise<string> {
   const { '': root } = await peer.add('root', query, files)
   for (const { cid } of await findShards(peer, root)) await peer.untilPinned(cid)
   await peer.untilPinned(root)
@@ -24,12 +24,12 @@ async function addVersion(peer: TestPeer, query: string, files: Files): Promise<
 }
 
 describe('the release of an old version', () => {
-  let cluster: TestCluster
-  let peer: TestPeer
-  let other: TestPeer
+  let cluster: InProcessCluster
+  let peer: InProcessPeer
+  let other: InProcessPeer
   beforeAll(async () => {
     cluster = await startCluster(2)
-    ;[peer, other] = cluster.peers as [TestPeer, TestPeer]
+    ;[peer, other] = cluster.peers as [InProcessPeer, InProcessPeer]
   })
   afterAll(() => cluster.stop())
 
@@ -105,7 +105,7 @@ describe('the release of an old version', () => {
 
 it('the removal of a peer reads the shared blocks of versions once', async () => {
   await using cluster = await startCluster(2)
-  const [staying, leaving] = cluster.peers as [TestPeer, TestPeer]
+  const [staying, leaving] = cluster.peers as [InProcessPeer, InProcessPeer]
   const files = randomFiles(10, 400_000)
   for (const notes of ['1', '2', '3', '4']) await addVersion(staying, 'name=data', { ...files, notes })
 

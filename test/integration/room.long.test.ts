@@ -5,7 +5,7 @@ import { CID } from 'multiformats/cid'
 import { buffer } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
 
-import { startPeer, type TestPeer, until } from '../support/peers/index.ts'
+import { type InProcessPeer, startPeer, until } from '../support/peers/index.ts'
 import { findShards, findWrongFiles, randomFiles, startPool } from '../support/peers/pool.ts'
 
 const MB = 1e6
@@ -92,7 +92,7 @@ describe('disks that are almost full', { timeout: 120_000 }, () => {
 
   it('are not called balanced while a holder is off', async () => {
     await using pool = await startPool([4, 4, 4])
-    const [peer, , off] = pool.peers as [TestPeer, TestPeer, TestPeer]
+    const [peer, , off] = pool.peers as [InProcessPeer, InProcessPeer, InProcessPeer]
     await peer.untilPinned((await peer.add('root', 'replication=3', { a: 'a' }))[''])
 
     await off.shutDown()
@@ -102,7 +102,7 @@ describe('disks that are almost full', { timeout: 120_000 }, () => {
 
   it('are named by a removal that waits for them, and by a rebalance', async () => {
     await using pool = await startPool([10, 2])
-    const [large, small] = pool.peers as [TestPeer, TestPeer]
+    const [large, small] = pool.peers as [InProcessPeer, InProcessPeer]
     expect(await large.must(['rebalance'])).toContain('Every pin is where it should be')
     await large.add('root', 'name=data', randomFiles(3, MB))
     await until(async () => (await large.admin.copies()).failed === 1)
@@ -119,13 +119,13 @@ describe('disks that are almost full', { timeout: 120_000 }, () => {
   it('keep an unfinished download until one copy is verified, and do not call it damaged', async () => {
     await using pool = await startPool([10, 10, 1])
     await using source = await startPeer()
-    const [former, holder, full] = pool.peers as [TestPeer, TestPeer, TestPeer]
+    const [former, holder, full] = pool.peers as [InProcessPeer, InProcessPeer, InProcessPeer]
     const files = randomFiles(2, MB)
     const { '': root } = await source.add('root', '', files)
     const cid = CID.parse(root)
     const statusOfFormer = async () =>
       (await former.admin.status(root)).peers.find(({ peerId }) => peerId === former.peerId)
-    const placeOn = ({ peerId }: TestPeer): string =>
+    const placeOn = ({ peerId }: InProcessPeer): string =>
       `name=data&replication=2&user-allocations=${peerId},${full.peerId}`
 
     await former.ask('root', `POST /pins/${root}?${placeOn(former)}`)
@@ -146,7 +146,7 @@ describe('disks that are almost full', { timeout: 120_000 }, () => {
 
   it('pass on an upload right after they were filled, unless they are named for it', async () => {
     await using pool = await startPool([2.5, 100], { 'cluster.repinAfter': '30s' })
-    const [small, large] = pool.peers as [TestPeer, TestPeer]
+    const [small, large] = pool.peers as [InProcessPeer, InProcessPeer]
     const files = randomFiles(1, MB)
 
     // The leader reserves no space for a pin on all peers.

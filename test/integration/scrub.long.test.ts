@@ -5,13 +5,13 @@ import { glob, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
-import { blocksToCar, folderToCar, startPeer, type TestPeer, until } from '../support/peers/index.ts'
+import { blocksToCar, folderToCar, type InProcessPeer, startPeer, until } from '../support/peers/index.ts'
 
 const PINS = 50
 const SCRUBS_OFTEN = { 'scrub.every': '2s' }
 
 /** One upload, so all copies are due at the same time. Each pin is a folder with one file. */
-async function startWithSmallPins(): Promise<{ peer: TestPeer; roots: readonly CID[] }> {
+async function startWithSmallPins(): Promise<{ peer: InProcessPeer; roots: readonly CID[] }> {
   const peer = await startPeer()
   onTestFinished(peer.stop)
 
@@ -29,7 +29,7 @@ async function startWithSmallPins(): Promise<{ peer: TestPeer; roots: readonly C
   return { peer, roots }
 }
 
-function countCheckedSince(peer: TestPeer, roots: readonly CID[], sinceMs: number): number {
+function countCheckedSince(peer: InProcessPeer, roots: readonly CID[], sinceMs: number): number {
   return roots.filter((cid) => (peer.node.pins.copy({ cid, isRecursive: true })?.checkedMs ?? 0) > sinceMs).length
 }
 

@@ -14,11 +14,11 @@ import {
   blocksToCar,
   type Files,
   folderToCar,
+  type InProcessCluster,
+  type InProcessPeer,
   readPinset,
   startCluster,
   startPeer,
-  type TestCluster,
-  type TestPeer,
   until,
 } from '../support/peers/index.ts'
 import { bytesOnDisk, findShards, findWrongFiles, randomFiles, startPool } from '../support/peers/pool.ts'
@@ -26,30 +26,30 @@ import { bytesOnDisk, findShards, findWrongFiles, randomFiles, startPool } from 
 const MB = 1e6
 const WAIT = { timeout: 60_000, interval: 250 }
 
-async function untilSharded(peer: TestPeer, root: string): Promise<void> {
+async function untilSharded(peer: InProcessPeer, root: string): Promise<void> {
   await until(async () => (await findShards(peer, root)).length > 0)
   await peer.untilPinned(root)
 }
 
 /** With the top. */
-async function listShards({ cluster }: TestPeer, root: string): Promise<readonly string[]> {
+async function listShards({ cluster }: InProcessPeer, root: string): Promise<readonly string[]> {
   return shardsOf((await cluster.find([CID.parse(root)])).records[0]?.pin)?.map(String) ?? []
 }
 
-async function addSharded(peer: TestPeer, query: string, files: Files): ReturnType<TestPeer['add']> {
+async function addSharded(peer: InProcessPeer, query: string, files: Files): ReturnType<InProcessPeer['add']> {
   const cids = await peer.add('root', `replication=2&shard=true&shard-size=300000&${query}`, files)
   await untilSharded(peer, cids[''])
   return cids
 }
 
 describe('a sharded pin', { timeout: 180_000 }, () => {
-  let pool: TestCluster
-  let peer: TestPeer
-  let other: TestPeer
+  let pool: InProcessCluster
+  let peer: InProcessPeer
+  let other: InProcessPeer
 
   beforeAll(async () => {
     pool = await startPool([50, 50, 50])
-    ;[peer, other] = pool.peers as [TestPeer, TestPeer]
+    ;[peer, other] = pool.peers as [InProcessPeer, InProcessPeer]
   }, 120_000)
   afterAll(() => pool.stop())
 
@@ -230,7 +230,7 @@ describe.skipIf(!hasKubo)('a sharded pin beside Kubo', { timeout: 180_000 }, () 
 
 describe('content that is larger than any peer', { timeout: 180_000 }, () => {
   const files = randomFiles(12, MB)
-  let source: TestPeer
+  let source: InProcessPeer
   let root: string
 
   beforeAll(async () => {
@@ -278,7 +278,7 @@ describe('content that is larger than any peer', { timeout: 180_000 }, () => {
 
 describe('a copy from a source, at a peer that is too small', { timeout: 180_000 }, () => {
   const files = randomFiles(12, MB)
-  let source: TestPeer
+  let source: InProcessPeer
   let root: string
 
   beforeAll(async () => {
@@ -287,7 +287,7 @@ describe('a copy from a source, at a peer that is too small', { timeout: 180_000
   })
   afterAll(() => source.stop())
 
-  async function importPins(peer: TestPeer, from = source): Promise<string> {
+  async function importPins(peer: InProcessPeer, from = source): Promise<string> {
     const token = `${await peer.writeFiles({ token: from.tokens.root })}/token`
     return await peer.must(['state', 'import', from.urls.api, '--token-file', token, '--replication', '1'])
   }
@@ -362,7 +362,7 @@ describe('a copy from a source, at a peer that is too small', { timeout: 180_000
 describe('a restore', { timeout: 180_000 }, () => {
   it('keeps the shards of a pin, and gets them back from the old disks', async () => {
     await using old = await startPool([8, 8])
-    const [first, second] = old.peers as [TestPeer, TestPeer]
+    const [first, second] = old.peers as [InProcessPeer, InProcessPeer]
     const files = randomFiles(6, 200_000)
     const { '': root } = await first.add('root', 'replication=1&shard=true', files)
     await untilSharded(first, root)

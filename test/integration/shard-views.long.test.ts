@@ -8,17 +8,17 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { salvagePins } from '../../packages/peer/src/offline/salvage.ts'
-import { startPeer, type TestPeer, until } from '../support/peers/index.ts'
+import { type InProcessPeer, startPeer, until } from '../support/peers/index.ts'
 import { findShards, randomFiles, startPool } from '../support/peers/pool.ts'
-import type { TestCluster } from '../support/peers/start.ts'
+import type { InProcessCluster } from '../support/peers/start.ts'
 
 const MB = 1e6
 const ON_TERMINAL = { user: 'alice', terminal: true, isOutputTerminal: true } as const
 
 describe('a sharded pin', { timeout: 180_000 }, () => {
   const files = randomFiles(12, MB)
-  let pool: TestCluster
-  let peer: TestPeer
+  let pool: InProcessCluster
+  let peer: InProcessPeer
   let root: string
   let notes: string
   let firstRevision: number
@@ -125,11 +125,11 @@ describe('a sharded pin', { timeout: 180_000 }, () => {
   })
 
   describe('after the loss of too many machines', () => {
-    let lost: TestPeer
+    let lost: InProcessPeer
 
     beforeAll(async () => {
       const holders = await listHolders(root)
-      lost = pool.peers.findLast(({ peerId }) => holders.has(peerId)) as TestPeer
+      lost = pool.peers.findLast(({ peerId }) => holders.has(peerId)) as InProcessPeer
       await lost.shutDown()
       await until(() => {
         const { leader, members } = peer.cluster.clusterStatus()

@@ -3,7 +3,7 @@ import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { readPinset, startPeer, type TestPeer, until } from '../support/peers/index.ts'
+import { type InProcessPeer, readPinset, startPeer, until } from '../support/peers/index.ts'
 import { override } from '../support/peers/overrides.ts'
 
 const SHARED_BYTES = 500_000
@@ -11,7 +11,7 @@ const WAIT = { timeout: 25_000, interval: 250 }
 
 describe('six versions that share most blocks', { timeout: 120_000 }, () => {
   const versions: string[] = []
-  let source: TestPeer
+  let source: InProcessPeer
   let listUrl: string
 
   beforeAll(async () => {
@@ -28,13 +28,13 @@ describe('six versions that share most blocks', { timeout: 120_000 }, () => {
   }, 60_000)
   afterAll(() => source.stop())
 
-  async function countCopies({ cluster }: TestPeer): Promise<number> {
+  async function countCopies({ cluster }: InProcessPeer): Promise<number> {
     const pins = await readPinset(cluster)
     return versions.filter((cid) => pins.get(cid)?.pin.bytes !== undefined).length
   }
 
   /** In multiples of the shared file. */
-  async function readUsage({ cluster }: TestPeer): Promise<number> {
+  async function readUsage({ cluster }: InProcessPeer): Promise<number> {
     await using view = await cluster.state()
     return Math.round((await view.usage('follow:maps')).bytes / SHARED_BYTES)
   }

@@ -5,14 +5,14 @@ import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
-import { blocksToCar, folderToCar, startCluster, startPeer, type TestPeer, until } from '../support/peers/index.ts'
+import { blocksToCar, folderToCar, type InProcessPeer, startCluster, startPeer, until } from '../support/peers/index.ts'
 import { override } from '../support/peers/overrides.ts'
 import { randomFiles } from '../support/peers/pool.ts'
 
 describe.skipIf(!hasKubo)('a shared Kubo', { timeout: 120_000 }, () => {
   const stack = new AsyncDisposableStack()
   let kubo: TestKubo
-  let peer: TestPeer
+  let peer: InProcessPeer
 
   beforeAll(async () => {
     kubo = stack.use(await TestKubo.start())
@@ -122,7 +122,10 @@ describe.skipIf(!hasKubo)('a shared Kubo', { timeout: 120_000 }, () => {
   })
 
   /** Sends a folder in two requests, with a collection between them. Then removes it. */
-  async function uploadInParts(asked: TestPeer, options: Parameters<TestPeer['admin']['addCar']>[1]): Promise<boolean> {
+  async function uploadInParts(
+    asked: InProcessPeer,
+    options: Parameters<InProcessPeer['admin']['addCar']>[1],
+  ): Promise<boolean> {
     const { cid, blocks } = await folderToCar(randomFiles(2, 1000))
     const first = String(blocks[0]?.cid)
     const upload = { ...options, uploadId: randomUUID() }
@@ -164,7 +167,7 @@ describe.skipIf(!hasKubo)('a shared Kubo', { timeout: 120_000 }, () => {
 
   it('keeps the parts that another member has passed on', async () => {
     await using cluster = await startCluster([{}, { 'ipfs.api': kubo.socket }])
-    const [asked, named] = cluster.peers as [TestPeer, TestPeer]
+    const [asked, named] = cluster.peers as [InProcessPeer, InProcessPeer]
     const placed = { replicationFactorMin: 1, replicationFactorMax: 1, userAllocations: [named.peerId] }
 
     // A small upload would stay on the asked peer.

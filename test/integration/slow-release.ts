@@ -7,7 +7,7 @@ import { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 
 import { TestClock } from '../support/peers/clock.ts'
-import { startCluster, type TestPeer, until } from '../support/peers/index.ts'
+import { type InProcessPeer, startCluster, until } from '../support/peers/index.ts'
 import { PackReads } from '../support/peers/pack-reads.ts'
 import { findShards, randomFiles } from '../support/peers/pool.ts'
 
@@ -37,7 +37,7 @@ const logger: Logger = {
 }
 
 await using cluster = await startCluster(3, { logger })
-const [peer, , leaving] = cluster.peers as [TestPeer, TestPeer, TestPeer]
+const [peer, , leaving] = cluster.peers as [InProcessPeer, InProcessPeer, InProcessPeer]
 console.log(JSON.stringify(await (process.argv[2] === 'peer' ? removePeer() : removeVersion())))
 
 async function removePeer(): Promise<SlowRelease> {

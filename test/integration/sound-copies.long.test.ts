@@ -5,27 +5,27 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { type PackedBlock, packedBlocks, rot } from '../support/pack-files.ts'
-import { cidText, startCluster, type TestCluster, type TestPeer } from '../support/peers/index.ts'
+import { cidText, type InProcessCluster, type InProcessPeer, startCluster } from '../support/peers/index.ts'
 import { override, recordCalls } from '../support/peers/overrides.ts'
 import { randomFiles } from '../support/peers/pool.ts'
 
 describe('sound copies', () => {
-  let cluster: TestCluster
-  let first: TestPeer
-  let second: TestPeer
+  let cluster: InProcessCluster
+  let first: InProcessPeer
+  let second: InProcessPeer
   let folder: string
 
   beforeAll(async () => {
     cluster = await startCluster(2)
     first = cluster.peers[0]
-    second = cluster.peers.at(1) as TestPeer
+    second = cluster.peers.at(1) as InProcessPeer
     folder = await first.writeFiles({})
   })
   afterAll(() => cluster.stop())
 
   type Files = Record<string, Buffer>
 
-  function findSound(files: Files, peers: readonly TestPeer[] = cluster.peers): PackedBlock[] {
+  function findSound(files: Files, peers: readonly InProcessPeer[] = cluster.peers): PackedBlock[] {
     const blocks = peers.flatMap(({ directory }) => packedBlocks(join(directory, 'ipfs')))
     return blocks.filter(({ bytes }) => Object.values(files).some((file) => file.equals(bytes)))
   }
@@ -37,7 +37,7 @@ describe('sound copies', () => {
   }
 
   /** Writes the files anew, so that the command reads them. */
-  async function add(name: string, files: Files): ReturnType<TestPeer['run']> {
+  async function add(name: string, files: Files): ReturnType<InProcessPeer['run']> {
     for (const [path, bytes] of Object.entries(files)) await writeFile(join(folder, path), bytes)
     return await first.run(['add', folder, '--name', name, '--cid-version', '1', '--raw-leaves'])
   }
@@ -88,7 +88,7 @@ describe('sound copies', () => {
 
     const roots = (await first.must(['add', '-Q', '--format', 'car', ...paths])).trim().split('\n')
 
-    const namedTo = ({ peerId }: TestPeer): string[] =>
+    const namedTo = ({ peerId }: InProcessPeer): string[] =>
       calls.flatMap(([, options]) => (options?.peer === peerId ? String(options.pin) : []))
     expect(namedTo(second)).toEqual(roots)
     expect(namedTo(first)).toEqual(roots.slice(0, 1))

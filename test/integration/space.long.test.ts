@@ -9,12 +9,12 @@ import { leaf } from '../../packages/ipfs-connector/test/conformance/blocks.ts'
 import { serve } from '../../packages/sources/test/web-server.ts'
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
 import {
+  blocksToCar,
   cidText,
   type Files,
-  blocksToCar,
   folderToCar,
+  type InProcessPeer,
   startPeer,
-  type TestPeer,
   until,
 } from '../support/peers/index.ts'
 import { findShards } from '../support/peers/pool.ts'
@@ -43,11 +43,11 @@ beforeEach(async () => {
   sentBytes = 0
 })
 
-function untilNoPins({ node }: TestPeer): Promise<void> {
+function untilNoPins({ node }: InProcessPeer): Promise<void> {
   return until(() => [...node.pins.table.list()].length === 0)
 }
 
-async function addAndRemove(at: TestPeer): Promise<string> {
+async function addAndRemove(at: InProcessPeer): Promise<string> {
   const { '': cid } = await at.add('root', 'name=thesis', { thesis: randomBytes(300 * KB) })
   await at.untilPinned(cid)
   await at.admin.unpin(cid)

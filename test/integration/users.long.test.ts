@@ -8,10 +8,10 @@ import { join } from 'node:path'
 import { inspect } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { cidText, runCommand, startPeer, type TestPeer, until, type UserName } from '../support/peers/index.ts'
+import { cidText, type InProcessPeer, runCommand, startPeer, until, type UserName } from '../support/peers/index.ts'
 
 const log: string[] = []
-let peer: TestPeer
+let peer: InProcessPeer
 
 beforeAll(async () => {
   const write = (...line: unknown[]): void => void log.push(inspect(line, { depth: null }))

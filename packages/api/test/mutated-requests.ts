@@ -15,11 +15,11 @@ import {
   AS_ADMIN,
   cidOf,
   clearCluster,
+  type InProcessPeer,
   LOCAL_TOKEN,
   readPinset,
   send,
   startPeer,
-  type TestPeer,
   trackViews,
   until,
 } from '../../../test/support/peers/index.ts'
@@ -169,7 +169,7 @@ export async function sendMutated({ count, seed }: { readonly count: number; rea
  * What a request can change. The revision would not do, because a refused write has one too. This leaves out what the
  * leader drops some time after an earlier request: an old secret, and a successor that no longer counts.
  */
-async function readState({ cluster, urls }: TestPeer): Promise<string> {
+async function readState({ cluster, urls }: InProcessPeer): Promise<string> {
   const stored = [...(await readPinset(cluster)).values()].flatMap((record) => record.requests)
   await using view = await cluster.state()
   const names = await view.settings(stored)

@@ -8,10 +8,10 @@ import {
   AS_ADMIN,
   cidOf,
   cidText,
+  type InProcessPeer,
   multipart,
   OTHER_PEER_IDS,
   type RawRequest,
-  type TestPeer,
 } from '../../../test/support/peers/index.ts'
 
 /** The content of the only file. */
@@ -43,7 +43,7 @@ export interface SampleTarget {
  * Samples name other machines, and remove the only member. After this call, the peer contacts nobody, and keeps its
  * members.
  */
-export function isolate({ cluster, node, peerId }: TestPeer): void {
+export function isolate({ cluster, node, peerId }: InProcessPeer): void {
   cluster.addPeer = () => cluster.id()
   cluster.identify = async () => ({ peerId, name: 'p0', clusterId: null })
   cluster.rmPeer = () => Readable.from([])
@@ -56,7 +56,7 @@ export function isolate({ cluster, node, peerId }: TestPeer): void {
 }
 
 /** Prepares an empty cluster so that `sampleRequest` succeeds. */
-export async function prepareForSamples({ cluster, peerId }: TestPeer): Promise<SampleTarget> {
+export async function prepareForSamples({ cluster, peerId }: InProcessPeer): Promise<SampleTarget> {
   const [cid, older] = [await cidOf(CONTENT), await cidOf('B')]
   const [isStored] = await cluster.content.has([cid])
   if (!isStored) {

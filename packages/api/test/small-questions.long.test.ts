@@ -7,7 +7,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { Readable } from 'node:stream'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
-import { cidOf, json, startCluster, startPeer, type TestPeer, until } from '../../../test/support/peers/index.ts'
+import { cidOf, type InProcessPeer, json, startCluster, startPeer, until } from '../../../test/support/peers/index.ts'
 import { hang, override, recordCalls } from '../../../test/support/peers/overrides.ts'
 import { SnapshotView } from '../../consensus/src/snapshot-view.ts'
 import { PinTracker } from '../../tracker/src/pin-tracker.ts'
@@ -324,8 +324,8 @@ describe('with a silent peer', () => {
 
   it('the counts of an owner and of the Pinning Service read few rows after their first time', async () => {
     await using three = await startCluster(3)
-    const [first, second, silent] = three.peers as readonly [TestPeer, TestPeer, TestPeer]
-    const pinOn = async (holders: readonly TestPeer[], numbers: readonly number[]): Promise<void> => {
+    const [first, second, silent] = three.peers as readonly [InProcessPeer, InProcessPeer, InProcessPeer]
+    const pinOn = async (holders: readonly InProcessPeer[], numbers: readonly number[]): Promise<void> => {
       const factors = { replicationFactorMin: holders.length, replicationFactorMax: holders.length }
       const options = { ...DEFAULT_PIN_OPTIONS, ...factors, userAllocations: holders.map(({ peerId }) => peerId) }
       const requests = numbers.map((at) => ({
@@ -357,7 +357,7 @@ describe('with a silent peer', () => {
     await first.cluster.unpin(completeCid(PINS + 1))
     const read = countRows(first.cluster)
     const peers = await Array.fromAsync(alice.peers())
-    const byStatus = ({ peerId }: TestPeer): unknown => peers.find(({ id }) => id === peerId)?.pins?.byStatus
+    const byStatus = ({ peerId }: InProcessPeer): unknown => peers.find(({ id }) => id === peerId)?.pins?.byStatus
     expect([first, second, silent].map(byStatus)).toEqual([
       { pinned: PINS + 1 },
       { pinned: 1, remote: PINS },

@@ -6,19 +6,19 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { hasKubo, TestKubo } from '../../../test/support/kubo/test-kubo.ts'
 import {
   cidText,
+  type InProcessPeer,
   jsonLines,
   OTHER_PEER_IDS,
   type Ran,
   runCommand,
   type RunOptions,
   startPeer,
-  type TestPeer,
 } from '../../../test/support/peers/index.ts'
 import { Context } from '../src/context.ts'
 import { waitForList } from '../src/wait-for-list.ts'
 
 describe('state import on a real peer', { timeout: 120_000 }, () => {
-  let peer: TestPeer
+  let peer: InProcessPeer
   let folder: string
   let file: string
   beforeAll(async () => {

@@ -14,10 +14,10 @@ import { startStranger } from '../../../test/simulation/model/stranger.ts'
 import {
   cidOf,
   cidText,
+  type InProcessPeer,
   runCommand,
   type RunOptions,
   startPeer,
-  type TestPeer,
   until,
 } from '../../../test/support/peers/index.ts'
 import { createPinsetMachine, readStoredPinset } from '../../consensus/src/internal.ts'
@@ -32,7 +32,7 @@ const pinset = (directory: string, argv: readonly string[], options?: RunOptions
   runCommand([...argv, '--data', directory], { peer: peerModule, ...options })
 
 /** Follows a name, and a list that then drops a pin. */
-async function followSources({ admin }: TestPeer): Promise<void> {
+async function followSources({ admin }: InProcessPeer): Promise<void> {
   const poll = async (follow: NewFollow): Promise<void> => {
     await admin.addFollow(follow)
     await until(async () => (await Array.fromAsync(admin.follows())).every(({ lastSuccessMs }) => lastSuccessMs))
@@ -54,11 +54,11 @@ async function followSources({ admin }: TestPeer): Promise<void> {
 }
 
 describe('a backup', { timeout: 60_000 }, () => {
-  let old: TestPeer
+  let old: InProcessPeer
   let parent: string
   let file: string
   /** At the time of the backup. */
-  let before: ReturnType<TestPeer['cluster']['clusterStatus']>
+  let before: ReturnType<InProcessPeer['cluster']['clusterStatus']>
   const must = async (...argv: string[]): Promise<void> => {
     const { code, stderr } = await pinset(old.directory, argv)
     if (code !== 0) throw new Error(stderr)

@@ -1,13 +1,15 @@
 import { RefusedError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { namesIn, requestOf, TestCluster } from './support/test-cluster.ts'
+import { ConsensusCluster, namesIn, requestOf } from './support/consensus-cluster.ts'
 
 describe("a program's own rule", () => {
   it('refuses a pin with its reason on every peer, and a list with such a pin as a whole', async ({
     onTestFinished,
   }) => {
-    const cluster = await TestCluster.start(3, { admit: ({ name }) => (name === 'bad' ? 'not this one' : undefined) })
+    const cluster = await ConsensusCluster.start(3, {
+      admit: ({ name }) => (name === 'bad' ? 'not this one' : undefined),
+    })
     onTestFinished(() => cluster.stop())
     const [good, bad, other] = [await requestOf('good'), await requestOf('bad'), await requestOf('other')]
     for (const { consensus } of cluster.peers) {
@@ -19,7 +21,7 @@ describe("a program's own rule", () => {
   })
 
   it('must not be async', async ({ onTestFinished }) => {
-    const cluster = await TestCluster.start(1, { admit: (async () => {}) as never })
+    const cluster = await ConsensusCluster.start(1, { admit: (async () => {}) as never })
     onTestFinished(() => cluster.stop())
     await expect(cluster.peers[0]?.consensus.logPin(await requestOf('good'))).rejects.toThrow('cannot be async')
   })

@@ -1,9 +1,9 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
 
-import { requestOf, TestCluster } from './support/test-cluster.ts'
+import { ConsensusCluster, requestOf } from './support/consensus-cluster.ts'
 
-async function startPeer(): ReturnType<TestCluster['leader']> {
-  const cluster = await TestCluster.start(1, { limits: { compactAfterEntries: 30, trailingEntries: 5 } })
+async function startPeer(): ReturnType<ConsensusCluster['leader']> {
+  const cluster = await ConsensusCluster.start(1, { limits: { compactAfterEntries: 30, trailingEntries: 5 } })
   onTestFinished(() => cluster.stop())
   return await cluster.leader()
 }

@@ -2,10 +2,10 @@
 import { NoLeaderError } from '@pinset/interface'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
-import { requestOf, TestCluster } from './support/test-cluster.ts'
+import { ConsensusCluster, requestOf } from './support/consensus-cluster.ts'
 
-async function startCluster(size: number): Promise<TestCluster> {
-  const cluster = await TestCluster.start(size, { limits: { leaderWaitMs: 2_000 } })
+async function startCluster(size: number): Promise<ConsensusCluster> {
+  const cluster = await ConsensusCluster.start(size, { limits: { leaderWaitMs: 2_000 } })
   onTestFinished(() => cluster.stop())
   return cluster
 }

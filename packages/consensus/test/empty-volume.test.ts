@@ -3,14 +3,21 @@ import { PREPARED_INVITATION } from '@pinset/interface'
 import { afterEach, describe, expect, it } from 'vitest'
 
 import { invitationOf, ticketOf } from './fakes/samples.ts'
-import { namesIn, requestOf, TestCluster, type TestPeer, until, votersOf } from './support/test-cluster.ts'
+import {
+  ConsensusCluster,
+  type ConsensusPeer,
+  namesIn,
+  requestOf,
+  until,
+  votersOf,
+} from './support/consensus-cluster.ts'
 
 describe('a new peer with the prepared secret and the name of a member', () => {
-  let cluster: TestCluster
+  let cluster: ConsensusCluster
   afterEach(() => cluster.stop())
 
   it('takes its place as a learner when the member is lost', async () => {
-    cluster = await TestCluster.start(3)
+    cluster = await ConsensusCluster.start(3)
     const [leader, old] = [await cluster.leader(), await cluster.follower()]
     const ticket = ticketOf('prepared')
     const invitation = invitationOf(ticket, { name: PREPARED_INVITATION })
@@ -20,7 +27,8 @@ describe('a new peer with the prepared secret and the name of a member', () => {
     leader.consensus.events.on('membership:change', ({ membership: { members } }) =>
       seen.push(`${members.filter(({ suffrage }) => suffrage === 'voter').length} of ${members.length}`),
     )
-    const isMember = ({ peerId }: TestPeer): boolean => leader.status.members.some((each) => each.peerId === peerId)
+    const isMember = ({ peerId }: ConsensusPeer): boolean =>
+      leader.status.members.some((each) => each.peerId === peerId)
 
     const next = await cluster.add({ name: `name of ${old.peerId}`, join: { addresses: [leader.address], ticket } })
     await old.stop()
@@ -42,7 +50,7 @@ describe('a new peer with the prepared secret and the name of a member', () => {
   })
 
   it('joins as another member while the member runs, so it cannot replace the member at its next restart', async () => {
-    cluster = await TestCluster.start(1)
+    cluster = await ConsensusCluster.start(1)
     const leader = await cluster.leader()
     const ticket = ticketOf('prepared')
     const invitation = invitationOf(ticket, { name: PREPARED_INVITATION })

@@ -3,11 +3,11 @@ import { describe, expect, it } from 'vitest'
 
 import { VirtualClock } from '../../replica/test/support/virtual-clock.ts'
 import { expiry } from '../src/expiry.ts'
-import { cidOf, namesIn, requestOf, TestCluster, until } from './support/test-cluster.ts'
+import { cidOf, ConsensusCluster, namesIn, requestOf, until } from './support/consensus-cluster.ts'
 
 describe.concurrent('pins that expire', () => {
   it('stay if only the clock of the leader has passed their time', async ({ onTestFinished }) => {
-    const cluster = await TestCluster.start(1)
+    const cluster = await ConsensusCluster.start(1)
     onTestFinished(() => cluster.stop())
     const { consensus } = await cluster.leader()
     await consensus.logPin(await requestOf('later', { expireAtMs: Date.now() + 3_600_000 }))
@@ -22,7 +22,7 @@ describe.concurrent('pins that expire', () => {
   })
 
   it('are removed once when their time has passed, and others stay', async ({ onTestFinished }) => {
-    const cluster = await TestCluster.start(3)
+    const cluster = await ConsensusCluster.start(3)
     onTestFinished(() => cluster.stop())
     const { consensus } = await cluster.follower()
     const removed: string[] = []

@@ -5,7 +5,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { toCommand } from '../src/codec/command-codec.ts'
 import { createPinsetMachine, type Extension } from '../src/internal.ts'
 import { toExtensionRequest } from '../src/machine/extension.ts'
-import { requestOf, TestCluster } from './support/test-cluster.ts'
+import { ConsensusCluster, requestOf } from './support/consensus-cluster.ts'
 
 const codec = createCodec('word', pb.MapEntry, field.single('key', field.text({ max: 8 })))
 const WORDS: Table<string> = { name: 'word', inMemory: true, sync: true, ...codec }
@@ -21,7 +21,7 @@ const EXTENSION: Extension<string> = {
 
 describe('a peer without an extension', () => {
   it('refuses its commands, and keeps its rows', async () => {
-    const cluster = await TestCluster.start(1, { extensions: [EXTENSION] })
+    const cluster = await ConsensusCluster.start(1, { extensions: [EXTENSION] })
     onTestFinished(() => cluster.stop())
     const peer = await cluster.leader()
     const restartWith = async (extensions: readonly Extension[]): Promise<void> => {
@@ -52,7 +52,7 @@ describe('a mistake in an extension', () => {
       ...EXTENSION,
       apply: (word, context) => EXTENSION.apply(toWord(word), context),
     }
-    const cluster = await TestCluster.start(1, { extensions: [extension] })
+    const cluster = await ConsensusCluster.start(1, { extensions: [extension] })
     onTestFinished(() => cluster.stop())
 
     const { consensus } = await cluster.leader()

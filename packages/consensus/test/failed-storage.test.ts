@@ -1,14 +1,14 @@
 /** A storage that fails in a write that no call waits for: the peer must not look healthy until its next one. */
 import { describe, expect, it } from 'vitest'
 
-import { requestOf, TestCluster, until } from './support/test-cluster.ts'
+import { ConsensusCluster, requestOf, until } from './support/consensus-cluster.ts'
 
 const EIO = Object.assign(new Error('EIO: i/o error'), { code: 'EIO' })
 
 describe('a storage that fails unasked', () => {
   it('when entries are deleted, the peer halts at once', async () => {
     const limits = { compactAfterEntries: 40, trailingEntries: 2 }
-    const cluster = await TestCluster.start(1, { limits })
+    const cluster = await ConsensusCluster.start(1, { limits })
     try {
       const peer = await cluster.leader()
       const failed = { times: 0 }

@@ -2,9 +2,9 @@
 import { describe, expect, it } from 'vitest'
 
 import { CONSENSUS_METHODS } from '../../replica/src/codec/rpc-codec.ts'
-import { namesIn, requestOf, TestCluster, type TestPeer, until } from './support/test-cluster.ts'
+import { ConsensusCluster, type ConsensusPeer, namesIn, requestOf, until } from './support/consensus-cluster.ts'
 
-function fail(peer: TestPeer, database: RegExp, phase: 'write' | 'sync', code = 'EIO'): void {
+function fail(peer: ConsensusPeer, database: RegExp, phase: 'write' | 'sync', code = 'EIO'): void {
   peer.disk.intercept = (event) => {
     if (database.test(event.database) && event.phase === phase) {
       throw Object.assign(new Error(`${code}: it failed`), { code })
@@ -12,7 +12,7 @@ function fail(peer: TestPeer, database: RegExp, phase: 'write' | 'sync', code = 
   }
 }
 
-function usedBytes({ disk }: TestPeer): number {
+function usedBytes({ disk }: ConsensusPeer): number {
   return disk
     .databases()
     .flatMap((name) => disk.records(name))
@@ -21,7 +21,7 @@ function usedBytes({ disk }: TestPeer): number {
 
 describe('a peer whose disk fails', () => {
   it('a failed write of the binding to a cluster halts a peer that joins, and it says why', async () => {
-    const cluster = await TestCluster.start(1)
+    const cluster = await ConsensusCluster.start(1)
     try {
       const leader = await cluster.leader()
       const newcomer = await cluster.add()
@@ -38,7 +38,7 @@ describe('a peer whose disk fails', () => {
   })
 
   it('a halted voter is no longer reachable, on the leader and on followers, although it still answers calls', async () => {
-    const cluster = await TestCluster.start(3)
+    const cluster = await ConsensusCluster.start(3)
     try {
       const leader = await cluster.leader()
       const halted = await cluster.follower()
@@ -57,7 +57,7 @@ describe('a peer whose disk fails', () => {
   })
 
   it('a cluster of one whose disk had failed can be read, and goes on when it is started again', async () => {
-    const cluster = await TestCluster.start(1)
+    const cluster = await ConsensusCluster.start(1)
     try {
       const peer = await cluster.leader()
       await peer.consensus.logPin(await requestOf('kept'))
@@ -75,7 +75,7 @@ describe('a peer whose disk fails', () => {
   })
 
   it.each([1, 3])('disk full (N=%i, all of them at once): with room again they lead and serve', async (size) => {
-    const cluster = await TestCluster.start(size)
+    const cluster = await ConsensusCluster.start(size)
     try {
       const acknowledged: string[] = []
       const halted = () => cluster.peers.map(({ status }) => status.haltedReason).filter((reason) => reason !== null)
@@ -109,7 +109,7 @@ describe('a peer whose disk fails', () => {
   })
 
   it('disk full (N=3, the leader): another peer leads, acknowledged pins stay, and the full one says why', async () => {
-    const cluster = await TestCluster.start(3)
+    const cluster = await ConsensusCluster.start(3)
     try {
       const leader = await cluster.leader()
       leader.disk.capacityBytes = usedBytes(leader) + 8192

@@ -2,39 +2,51 @@
 import { DamagedStateError } from '@pinset/interface'
 import { afterEach, describe, expect, it } from 'vitest'
 
-import { cidOf, namesIn, requestOf, TestCluster, until, votersOf, type TestPeer } from './support/test-cluster.ts'
+import {
+  cidOf,
+  ConsensusCluster,
+  type ConsensusPeer,
+  namesIn,
+  requestOf,
+  until,
+  votersOf,
+} from './support/consensus-cluster.ts'
 
 const LOG = 'consensus/log'
 const ENTRY_PREFIX = 0x10
 
 const EIO = Object.assign(new Error('EIO: i/o error'), { code: 'EIO' })
 
-function stateOf({ disk }: TestPeer): string {
+function stateOf({ disk }: ConsensusPeer): string {
   const name = disk.databases().find((each) => each.startsWith('consensus/state-'))
   if (name === undefined) throw new Error('there is no state')
   return name
 }
 
 /** The row of a pin, once it is on the disk. */
-async function pinRow(peer: TestPeer, name: string): Promise<Uint8Array> {
+async function pinRow(peer: ConsensusPeer, name: string): Promise<Uint8Array> {
   const { bytes } = await cidOf(name)
   const findRow = () =>
     peer.disk.records(stateOf(peer)).find(({ key }) => Buffer.from(key).includes(Buffer.from(bytes)))
   return (await until(findRow)).key
 }
 
-function flipLastEntry({ disk }: TestPeer): void {
+function flipLastEntry({ disk }: ConsensusPeer): void {
   const entry = disk.records(LOG).findLast(({ key }) => key[0] === ENTRY_PREFIX)
   if (entry === undefined) throw new Error('the log is empty')
   disk.flipByte(LOG, entry.key, 5)
 }
 
 describe('a peer of three that has lost data', () => {
-  let cluster: TestCluster
+  let cluster: ConsensusCluster
   afterEach(() => cluster.stop())
 
   /** It votes with another database than before, and has everything. */
-  async function expectBack(peer: TestPeer, formerId: string | undefined, names: readonly string[]): Promise<void> {
+  async function expectBack(
+    peer: ConsensusPeer,
+    formerId: string | undefined,
+    names: readonly string[],
+  ): Promise<void> {
     await until(
       () =>
         peer.running !== null &&
@@ -48,8 +60,8 @@ describe('a peer of three that has lost data', () => {
     expect(await namesIn(await peer.consensus.state())).toEqual(names)
   }
 
-  async function start(): Promise<{ peer: TestPeer; formerId: string | undefined }> {
-    cluster = await TestCluster.start(3)
+  async function start(): Promise<{ peer: ConsensusPeer; formerId: string | undefined }> {
+    cluster = await ConsensusCluster.start(3)
     await (await cluster.leader()).consensus.logPin(await requestOf('a'))
     await cluster.agreed()
     const peer = await cluster.follower()
@@ -58,9 +70,9 @@ describe('a peer of three that has lost data', () => {
 
   it.each([
     ['an entry of the log', flipLastEntry],
-    ['term and vote', ({ disk }: TestPeer) => disk.flipByte(LOG, Uint8Array.of(1), 5)],
-    ['the identity', ({ disk }: TestPeer) => disk.flipByte(LOG, Uint8Array.of(3), 5)],
-    ['bytes that hold no record', ({ disk }: TestPeer) => disk.setDamage(LOG, 'a bad sector')],
+    ['term and vote', ({ disk }: ConsensusPeer) => disk.flipByte(LOG, Uint8Array.of(1), 5)],
+    ['the identity', ({ disk }: ConsensusPeer) => disk.flipByte(LOG, Uint8Array.of(3), 5)],
+    ['bytes that hold no record', ({ disk }: ConsensusPeer) => disk.setDamage(LOG, 'a bad sector')],
   ])('is a voter again after %s was damaged while it was stopped', async (_, harm) => {
     const { peer, formerId } = await start()
     await peer.stop()
@@ -159,7 +171,7 @@ describe('a peer that the others cannot replace', () => {
   it.each([1, 2])(
     'of %i voters, with a damaged log, can be read, says what to do, and keeps its database',
     async (size) => {
-      const cluster = await TestCluster.start(size, { limits: { leaderWaitMs: 300 } })
+      const cluster = await ConsensusCluster.start(size, { limits: { leaderWaitMs: 300 } })
       try {
         const peer = await cluster.leader()
         await peer.consensus.logPin(await requestOf('a'))
@@ -182,7 +194,7 @@ describe('a peer that the others cannot replace', () => {
   )
 
   it('refuses to start when nothing of it can be read, and says what to do', async () => {
-    const cluster = await TestCluster.start(1)
+    const cluster = await ConsensusCluster.start(1)
     const peer = await cluster.leader()
     await peer.stop()
     for (const database of [LOG, stateOf(peer)]) peer.disk.setDamage(database, 'a bad sector')

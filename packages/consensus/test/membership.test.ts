@@ -3,20 +3,30 @@ import { setImmediate } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 
 import { CONSENSUS_METHODS } from '../../replica/src/codec/rpc-codec.ts'
-import { namesIn, requestOf, TestCluster, until, votersOf, type TestPeer } from './support/test-cluster.ts'
+import {
+  ConsensusCluster,
+  type ConsensusPeer,
+  namesIn,
+  requestOf,
+  until,
+  votersOf,
+} from './support/consensus-cluster.ts'
 
 type Finally = (release: () => Promise<void>) => void
 
-async function startCluster(finallyDo: Finally, ...args: Parameters<typeof TestCluster.start>): Promise<TestCluster> {
-  const cluster = await TestCluster.start(...args)
+async function startCluster(
+  finallyDo: Finally,
+  ...args: Parameters<typeof ConsensusCluster.start>
+): Promise<ConsensusCluster> {
+  const cluster = await ConsensusCluster.start(...args)
   finallyDo(() => cluster.stop())
   return cluster
 }
 
 async function settled(
-  cluster: TestCluster,
+  cluster: ConsensusCluster,
   voters: number,
-  peers: readonly TestPeer[] = cluster.running,
+  peers: readonly ConsensusPeer[] = cluster.running,
 ): Promise<void> {
   await until(
     () =>
@@ -252,7 +262,7 @@ describe.concurrent('PinsetConsensus: membership', () => {
     )
     const rest = cluster.peers.filter((peer) => peer !== leader)
     await settled(cluster, 2, rest)
-    const [one, two] = rest as [TestPeer, TestPeer]
+    const [one, two] = rest as [ConsensusPeer, ConsensusPeer]
     await one.consensus.logPin(await requestOf('two'))
     expect(await namesIn(await two.consensus.state({ consistency: 'linearizable' }))).toEqual(['one', 'two'])
   })
@@ -268,7 +278,7 @@ describe.concurrent('PinsetConsensus: membership', () => {
       () => cluster.describe(),
     )
     const leader = await cluster.leader()
-    const leaving = others.find((peer) => peer !== leader) as TestPeer
+    const leaving = others.find((peer) => peer !== leader) as ConsensusPeer
     await expect(leader.consensus.rmPeer(leaving.peerId)).rejects.toThrow('only 1 of 2 voters')
 
     await Promise.all([

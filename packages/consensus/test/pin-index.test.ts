@@ -14,7 +14,7 @@ import {
 import { allocationsOf } from '@pinset/model'
 import { describe, expect, it } from 'vitest'
 
-import { cidOf, requestOf, TestCluster, type TestPeer } from './support/test-cluster.ts'
+import { cidOf, ConsensusCluster, type ConsensusPeer, requestOf } from './support/consensus-cluster.ts'
 
 const IN_2100 = Date.UTC(2100)
 
@@ -24,7 +24,7 @@ async function pinsOf(view: PinsetView, options: PinsOptions): Promise<readonly 
   return pins
 }
 
-async function requestsOf(peer: TestPeer, options: RequestSelection): Promise<readonly IndexedRequest[]> {
+async function requestsOf(peer: ConsensusPeer, options: RequestSelection): Promise<readonly IndexedRequest[]> {
   await using view = await peer.consensus.state()
   const requests: IndexedRequest[] = []
   for await (const request of view.requests(options)) requests.push(request)
@@ -33,7 +33,7 @@ async function requestsOf(peer: TestPeer, options: RequestSelection): Promise<re
 
 describe.concurrent('the holders of pins', () => {
   it('are chosen by the leader, by the default factors that any peer has set', async ({ onTestFinished }) => {
-    const cluster = await TestCluster.start(3)
+    const cluster = await ConsensusCluster.start(3)
     onTestFinished(() => cluster.stop())
     const [first, second, third] = cluster.peers.map(({ peerId }) => peerId).toSorted() as [PeerId, PeerId, PeerId]
     const { consensus } = await cluster.follower()
@@ -79,7 +79,7 @@ describe.concurrent('the indexes of the pinset', () => {
     onTestFinished,
   }) => {
     const limits = { compactAfterEntries: 30, trailingEntries: 5 }
-    const cluster = await TestCluster.start(1, { limits })
+    const cluster = await ConsensusCluster.start(1, { limits })
     onTestFinished(() => cluster.stop())
     const founder = await cluster.leader()
     for (let at = 0; at < 100; at += 1) {
@@ -99,11 +99,11 @@ describe.concurrent('the indexes of the pinset', () => {
     await founder.stop()
     await founder.start()
 
-    const found = async (peer: TestPeer, options: PinsOptions): Promise<readonly (number | null)[]> => {
+    const found = async (peer: ConsensusPeer, options: PinsOptions): Promise<readonly (number | null)[]> => {
       await using view = await peer.consensus.state({ consistency: 'linearizable' })
       return (await pinsOf(view, options)).map(({ expireAtMs }) => expireAtMs && expireAtMs - IN_2100)
     }
-    const check = async (peer: TestPeer): Promise<void> => {
+    const check = async (peer: ConsensusPeer): Promise<void> => {
       await peer.consensus.ready()
       const named = await found(peer, { select: { by: 'name', name: 'same' } })
       expect(named.map(String).toSorted()).toEqual(['10', 'null', 'null', 'null'])

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest'
 
-import { namesIn, requestOf, TestCluster } from './support/test-cluster.ts'
+import { ConsensusCluster, namesIn, requestOf } from './support/consensus-cluster.ts'
 
 it('after a power cut a peer lists the acknowledged pins at once, without any other peer', async () => {
-  const cluster = await TestCluster.start(3)
+  const cluster = await ConsensusCluster.start(3)
   try {
     const survivor = await cluster.follower()
     const leader = await cluster.leader()

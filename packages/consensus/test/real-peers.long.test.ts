@@ -17,7 +17,7 @@ import { foundCluster } from '../../replica/src/membership/next-membership.ts'
 import { OPERATION_VERSION } from '../src/codec/limits.ts'
 import { PinsetConsensus } from '../src/pinset-consensus.ts'
 import { invitationOf } from './fakes/samples.ts'
-import { namesIn, realClock, requestOf, TICKET, until, votersOf } from './support/test-cluster.ts'
+import { namesIn, realClock, requestOf, TICKET, until, votersOf } from './support/consensus-cluster.ts'
 
 interface RealPeer {
   readonly consensus: PinsetConsensus

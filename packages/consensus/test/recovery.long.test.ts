@@ -5,15 +5,15 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { newestMembership, recoverCluster } from '../../replica/src/internal.ts'
 import { readStoredPinset } from '../src/stored-pinset.ts'
 import { invitationOf, ticketOf } from './fakes/samples.ts'
-import { namesIn, requestOf, TestCluster, type TestPeer, until } from './support/test-cluster.ts'
+import { ConsensusCluster, type ConsensusPeer, namesIn, requestOf, until } from './support/consensus-cluster.ts'
 
-async function startCluster(): Promise<TestCluster> {
-  const cluster = await TestCluster.start(3)
+async function startCluster(): Promise<ConsensusCluster> {
+  const cluster = await ConsensusCluster.start(3)
   onTestFinished(() => cluster.stop())
   return cluster
 }
 
-async function recover(peer: TestPeer): Promise<void> {
+async function recover(peer: ConsensusPeer): Promise<void> {
   const storage = await openStorage(peer.disk.mount(), { mayReplace: false })
   await recoverCluster(storage, { peerId: peer.peerId, name: 'a', timeMs: Date.now() })
   await storage.close()
@@ -23,7 +23,7 @@ describe('recoverCluster()', () => {
   it('a survivor keeps all pins, takes writes and accepts new peers; an old peer stays out', async () => {
     const cluster = await startCluster()
     const leader = await cluster.leader()
-    const [survivor, lost] = cluster.peers.filter((peer) => peer !== leader) as [TestPeer, TestPeer]
+    const [survivor, lost] = cluster.peers.filter((peer) => peer !== leader) as [ConsensusPeer, ConsensusPeer]
     await leader.consensus.logPin(await requestOf('before'))
     await leader.consensus.logDefaults({ replication: { min: 1, max: 2 } })
     await cluster.agreed()
@@ -52,7 +52,7 @@ describe('recoverCluster()', () => {
   it('does not stop a majority that only could not be reached', async () => {
     const cluster = await startCluster()
     const leader = await cluster.leader()
-    const [cutOff, other] = cluster.peers.filter((peer) => peer !== leader) as [TestPeer, TestPeer]
+    const [cutOff, other] = cluster.peers.filter((peer) => peer !== leader) as [ConsensusPeer, ConsensusPeer]
     await cluster.agreed()
     await cutOff.crash()
     await recover(cutOff)
@@ -90,7 +90,7 @@ describe('recoverCluster()', () => {
 
   it('two peers that were both recovered do not become one cluster, because their logs contradict each other', async () => {
     const cluster = await startCluster()
-    const [one, two] = cluster.peers as [TestPeer, TestPeer]
+    const [one, two] = cluster.peers as [ConsensusPeer, ConsensusPeer]
     await cluster.agreed()
     await Promise.all(cluster.peers.map((peer) => peer.crash()))
     for (const peer of [one, two]) {

@@ -7,12 +7,15 @@ import {
 } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { cidOf, namesIn, requestOf, TestCluster, until } from './support/test-cluster.ts'
+import { cidOf, ConsensusCluster, namesIn, requestOf, until } from './support/consensus-cluster.ts'
 
 type Finally = (release: () => Promise<void>) => void
 
-async function startCluster(finallyDo: Finally, ...args: Parameters<typeof TestCluster.start>): Promise<TestCluster> {
-  const cluster = await TestCluster.start(...args)
+async function startCluster(
+  finallyDo: Finally,
+  ...args: Parameters<typeof ConsensusCluster.start>
+): Promise<ConsensusCluster> {
+  const cluster = await ConsensusCluster.start(...args)
   finallyDo(() => cluster.stop())
   return cluster
 }

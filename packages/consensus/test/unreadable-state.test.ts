@@ -2,10 +2,10 @@
 import { readError } from '@pinset/storage/testing'
 import { describe, expect, it } from 'vitest'
 
-import { cidOf, requestOf, TestCluster, until, type TestPeer } from './support/test-cluster.ts'
+import { cidOf, ConsensusCluster, type ConsensusPeer, requestOf, until } from './support/consensus-cluster.ts'
 
 /** Every read of the state fails on these peers while they apply the next entry. */
-async function failToApply(cluster: TestCluster, peers: readonly TestPeer[]): Promise<void> {
+async function failToApply(cluster: ConsensusCluster, peers: readonly ConsensusPeer[]): Promise<void> {
   for (const { disk } of peers) {
     disk.interceptRead = ({ database, isOfSnapshot }) => {
       if (database.includes('state') && !isOfSnapshot) throw readError()
@@ -20,7 +20,7 @@ async function failToApply(cluster: TestCluster, peers: readonly TestPeer[]): Pr
 
 describe('a peer that cannot read its state', () => {
   it('halts and says why, and the others go on', async () => {
-    const cluster = await TestCluster.start(3)
+    const cluster = await ConsensusCluster.start(3)
     try {
       const peer = await cluster.leader()
       await failToApply(cluster, [peer])
@@ -38,7 +38,7 @@ describe('a peer that cannot read its state', () => {
   })
 
   it('votes again after a restart, also when a majority had halted', async () => {
-    const cluster = await TestCluster.start(3)
+    const cluster = await ConsensusCluster.start(3)
     try {
       const leader = await cluster.leader()
       const halted = [leader, await cluster.follower()]

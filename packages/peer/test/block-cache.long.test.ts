@@ -2,7 +2,7 @@ import { BuiltInConnector } from '@pinset/ipfs-connector'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
-import { startPeer, type TestPeer, type UserName } from '../../../test/support/peers/index.ts'
+import { type InProcessPeer, startPeer, type UserName } from '../../../test/support/peers/index.ts'
 import { collect, file, must, streamOf } from '../../ipfs-connector/test/samples.ts'
 import { startConsensus } from '../../members/test/support/solo-consensus.ts'
 import { forgetBlocksAtRemovals } from '../src/block-cache.ts'
@@ -10,7 +10,7 @@ import { forgetBlocksAtRemovals } from '../src/block-cache.ts'
 const WAIT = { timeout: 15_000 }
 
 describe('the block cache of a peer', () => {
-  let peer: TestPeer
+  let peer: InProcessPeer
   /** Changes the IPFS node without the knowledge of the peer. */
   let node: BuiltInConnector
   beforeAll(async () => {

@@ -6,13 +6,20 @@ import { buffer } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/support/kubo/test-kubo.ts'
-import { cidOf, lines, multipart, startPeer, type TestPeer, type UserName } from '../../../test/support/peers/index.ts'
+import {
+  cidOf,
+  type InProcessPeer,
+  lines,
+  multipart,
+  startPeer,
+  type UserName,
+} from '../../../test/support/peers/index.ts'
 import { addTo } from '../../ipfs-node/test/kubo-providers.ts'
 import { NOBODY, startServer } from '../../ipfs-node/test/test-servers.ts'
 import { resolveToLoopback } from '../../sources/test/local-names.ts'
 
 const SLOW = { timeout: 90_000 }
-let peer: TestPeer
+let peer: InProcessPeer
 
 async function expectStatus(cid: string, part: string): Promise<void> {
   await vi.waitFor(async () => expect((await peer.ask('root', `GET /pins/${cid}`)).text).toContain(part), 60_000)

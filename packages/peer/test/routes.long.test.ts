@@ -13,6 +13,7 @@ import {
   cidOf,
   cidText,
   createKeyHeader,
+  type InProcessPeer,
   json,
   multipart,
   OTHER_PEER_IDS,
@@ -20,7 +21,6 @@ import {
   type RawResponse,
   startCluster,
   startPeer,
-  type TestPeer,
   until,
   type UserName,
 } from '../../../test/support/peers/index.ts'
@@ -114,7 +114,7 @@ interface Additions {
 }
 
 /** Sends a request about the site of alice, or about the user carol. */
-function sendSample(target: TestPeer, named: NamedRoute, additions: Additions = {}): Promise<RawResponse> {
+function sendSample(target: InProcessPeer, named: NamedRoute, additions: Additions = {}): Promise<RawResponse> {
   const { api, name, route } = named
   const link = { requestId, path: '', expireAtMs: Date.now() + 600_000 }
   const [, , signature = ''] = signedPath(target.tokens.alice, link, newest).split('/')
@@ -155,7 +155,7 @@ async function expectRefusal(named: NamedRoute, additions: Additions, reason: st
 }
 
 /** No test can ask the network for an IPNS name. So `/ipns/CID` leads to this CID. */
-function resolveNamesToCids({ cluster }: TestPeer): void {
+function resolveNamesToCids({ cluster }: InProcessPeer): void {
   override(cluster.content, 'resolve', () => async (path) => CID.parse(path.slice('/ipns/'.length)))
 }
 
@@ -296,7 +296,7 @@ describe('a write with an unknown outcome', () => {
 describe('a peer that has lost its leader, and does not know the site', () => {
   const routesWith = (decision: 'warns' | undefined): NamedRoute[] =>
     ALL_ROUTES.filter((named) => findDecision(WHEN_BEHIND, named) === decision && !KUBO_ROUTES.includes(named.route))
-  let behind: TestPeer
+  let behind: InProcessPeer
 
   beforeAll(async () => {
     const { peers, stop } = await startCluster(2, { settings })

@@ -3,7 +3,12 @@ import type { QuotaChange, StoredUser } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { userOf } from '../../consensus/test/fakes/samples.ts'
-import { requestOf, TestCluster, type TestPeer, until } from '../../consensus/test/support/test-cluster.ts'
+import {
+  ConsensusCluster,
+  type ConsensusPeer,
+  requestOf,
+  until,
+} from '../../consensus/test/support/consensus-cluster.ts'
 import { DOMAIN_EXTENSION, type DomainChange, DOMAINS } from '../../sharing/src/domains/domain-table.ts'
 import { findByTokenId, USER_EXTENSION, type UserChange, USERS } from '../src/auth/user-table.ts'
 import { EXTENSIONS } from '../src/extensions.ts'
@@ -16,7 +21,7 @@ function publishing(domain: string): DomainChange {
   return { kind: 'publish', domain: { domain, owner: '', name: 'site' }, replace: false }
 }
 
-function namesAt({ consensus }: TestPeer): string[] {
+function namesAt({ consensus }: ConsensusPeer): string[] {
   return [...consensus.all(USERS).keys()].sort()
 }
 
@@ -24,7 +29,7 @@ describe('the users of a cluster', () => {
   it('are the same on all peers after changes at the same time, which change no membership', async ({
     onTestFinished,
   }) => {
-    const cluster = await TestCluster.start(3, { extensions: EXTENSIONS })
+    const cluster = await ConsensusCluster.start(3, { extensions: EXTENSIONS })
     onTestFinished(() => cluster.stop())
     const { consensus } = await cluster.follower()
     const names = Array.from({ length: 12 }, (_, at) => `user ${at + 10}`)
@@ -50,7 +55,7 @@ describe('the users of a cluster', () => {
   it('lose only expired users when a user is added, and a refused user changes no quota', async ({
     onTestFinished,
   }) => {
-    const cluster = await TestCluster.start(1, { extensions: EXTENSIONS })
+    const cluster = await ConsensusCluster.start(1, { extensions: EXTENSIONS })
     onTestFinished(() => cluster.stop())
     const peer = await cluster.leader()
     const { consensus } = peer
@@ -76,7 +81,7 @@ describe('the users of a cluster', () => {
   it('and its domains come with a snapshot, and are there after a crash without a quorum', async ({
     onTestFinished,
   }) => {
-    const cluster = await TestCluster.start(3, {
+    const cluster = await ConsensusCluster.start(3, {
       extensions: EXTENSIONS,
       limits: { compactAfterEntries: 30, trailingEntries: 5 },
     })
@@ -104,7 +109,7 @@ describe('the users of a cluster', () => {
   })
 
   it('are named with their changes of the pinset', async ({ onTestFinished }) => {
-    const cluster = await TestCluster.start(1, { extensions: EXTENSIONS })
+    const cluster = await ConsensusCluster.start(1, { extensions: EXTENSIONS })
     onTestFinished(() => cluster.stop())
     const { consensus } = await cluster.leader()
     const changes: string[] = []

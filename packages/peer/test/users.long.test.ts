@@ -4,7 +4,7 @@ import { CID } from 'multiformats/cid'
 import { hash, scryptSync } from 'node:crypto'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
-import { TestCluster } from '../../consensus/test/support/test-cluster.ts'
+import { ConsensusCluster } from '../../consensus/test/support/consensus-cluster.ts'
 import { createToken } from '../src/auth/tokens.ts'
 import { USERS } from '../src/auth/user-table.ts'
 import { ClusterUsers } from '../src/auth/users.ts'
@@ -14,12 +14,12 @@ const A = CID.parse('bafkreifjjcie6lypi6ny7amxnfftagclbuxndqonfipmb64f2km2devei4
 const forever = { scope: 'pin', expireAtMs: null } as const
 const local = createToken()
 
-let cluster: TestCluster
-let consensus: TestCluster['peers'][number]['consensus']
+let cluster: ConsensusCluster
+let consensus: ConsensusCluster['peers'][number]['consensus']
 let users: ClusterUsers
 
 beforeEach(async () => {
-  cluster = await TestCluster.start(1, { extensions: EXTENSIONS })
+  cluster = await ConsensusCluster.start(1, { extensions: EXTENSIONS })
   ;({ consensus } = await cluster.leader())
   users = new ClusterUsers(consensus, local, await consensus.unapplied())
 })

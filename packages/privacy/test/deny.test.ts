@@ -9,7 +9,7 @@ import { toCommand } from '../../consensus/src/codec/command-codec.ts'
 import { toExtensionRequest } from '../../consensus/src/machine/extension.ts'
 import { REFUSALS } from '../../consensus/src/machine/refusals.ts'
 import { findUnapplied } from '../../consensus/src/unapplied.ts'
-import { requestOf, TestCluster } from '../../consensus/test/support/test-cluster.ts'
+import { ConsensusCluster, requestOf } from '../../consensus/test/support/consensus-cluster.ts'
 import { ANY_DENY_RULE, changeDenyRules, DENY_EXTENSION, readDenylist } from '../src/deny/deny-table.ts'
 
 const [bad, good] = [await requestOf('bad'), await requestOf('good')]
@@ -18,7 +18,7 @@ const modern = (text: string, name = 'sha2-256'): string =>
   `//${base58btc.baseEncode(hasherOf(name)(Buffer.from(text)).bytes)}`
 
 async function startPeer() {
-  const cluster = await TestCluster.start(1, { extensions: [DENY_EXTENSION] })
+  const cluster = await ConsensusCluster.start(1, { extensions: [DENY_EXTENSION] })
   onTestFinished(() => cluster.stop())
   return (await cluster.leader()).consensus
 }
@@ -115,7 +115,7 @@ describe('deny rules', () => {
   })
 
   it('come with a snapshot, and are there after a crash without a quorum', async () => {
-    const cluster = await TestCluster.start(3, {
+    const cluster = await ConsensusCluster.start(3, {
       extensions: [DENY_EXTENSION],
       limits: { compactAfterEntries: 30, trailingEntries: 5 },
     })

@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
 import { ClientLoad } from '../../support/processes/client-load.ts'
-import { PINSET, TestCluster, type TestPeer, until } from '../../support/processes/harness.ts'
 import { buildNextRelease } from '../../support/processes/next-release.ts'
+import { PINSET, SpawnedCluster, type SpawnedPeer, until } from '../../support/processes/spawned-cluster.ts'
 import { MemoryProbe } from './memory.ts'
 import { after, FIRST_PEERS, type PlannedPeer, planOf, type Step, stepText } from './plan.ts'
 
@@ -36,7 +36,7 @@ export async function runCampaign({ seed, steps, print, signal }: CampaignOption
   const plan = planOf(seed, steps)
   const done: Step[] = []
   using memory = new MemoryProbe()
-  await using cluster = await TestCluster.of(FIRST_PEERS.length)
+  await using cluster = await SpawnedCluster.of(FIRST_PEERS.length)
   const campaign = new Campaign(cluster, print)
   await using load = new ClientLoad(CLIENTS, () => campaign.running, CLIENT_PAUSE_MS)
   const figures = async (when: string): Promise<void> =>
@@ -81,7 +81,7 @@ export async function runCampaign({ seed, steps, print, signal }: CampaignOption
 const seconds = (sinceMs: number): string => ((performance.now() - sinceMs) / 1000).toFixed(1)
 
 class Campaign {
-  readonly #cluster: TestCluster
+  readonly #cluster: SpawnedCluster
   /** What the members must be after the last step. */
   #planned = FIRST_PEERS
   /** By release. */
@@ -91,12 +91,12 @@ class Campaign {
   #oldInvitation: string | undefined
   #turn = 0
 
-  constructor(cluster: TestCluster, print: (line: string) => void) {
+  constructor(cluster: SpawnedCluster, print: (line: string) => void) {
     this.#cluster = cluster
     this.#print = print
   }
 
-  get running(): readonly TestPeer[] {
+  get running(): readonly SpawnedPeer[] {
     return this.#planned.filter(({ isUp }) => isUp).map(({ name }) => this.#peer(name))
   }
 
@@ -122,7 +122,7 @@ class Campaign {
     else await this.#change(this.#peer(step.peer), step)
   }
 
-  async #change(peer: TestPeer, step: Exclude<Step, { readonly kind: 'new-secret' }>): Promise<void> {
+  async #change(peer: SpawnedPeer, step: Exclude<Step, { readonly kind: 'new-secret' }>): Promise<void> {
     if (step.kind === 'start') {
       await peer.start()
     } else if (step.kind === 'kill') {
@@ -168,7 +168,7 @@ class Campaign {
     return this.#programs[at]
   }
 
-  #peer(name: string): TestPeer {
+  #peer(name: string): SpawnedPeer {
     const peer = this.#cluster.peers.find((each) => each.name === name)
     if (peer === undefined) throw new Error(`there is no ${name}`)
     return peer
@@ -225,7 +225,7 @@ function textOf(peers: readonly Pick<PlannedPeer, 'name' | 'hasVote'>[]): string
     .join(', ')
 }
 
-async function stop(peer: TestPeer): Promise<void> {
+async function stop(peer: SpawnedPeer): Promise<void> {
   const code = await peer.stop()
   if (code !== 0) throw new Error(`${peer.name} ended with ${code} instead of 0`)
 }

@@ -19,7 +19,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { must } from '../../../packages/ipfs-connector/test/samples.ts'
 import { Random } from '../../simulation/simulator/random.ts'
 import { TestKubo } from '../../support/kubo/test-kubo.ts'
-import { bytesOf, TestCluster, type TestPeer, until } from '../../support/processes/harness.ts'
+import { bytesOf, SpawnedCluster, type SpawnedPeer, until } from '../../support/processes/spawned-cluster.ts'
 import { damage, killDuring, nodeDirectory, PoolCluster, SETTINGS } from './content-faults.ts'
 import { FACTOR, isPool, PEERS, planOf, POOL, type Round, shuffled, usesKubo } from './content-plan.ts'
 import { KuboMember, kubos } from './kubo-member.ts'
@@ -63,7 +63,7 @@ export async function runContentCampaign(options: ContentCampaignOptions): Promi
   const seconds = (): string => `${((performance.now() - beginMs) / 1000).toFixed(1)} s`
   Object.assign(process.env, SETTINGS)
   await using kubo = usesKubo(seed) ? await TestKubo.start() : undefined
-  await using cluster = await (isPool(seed) ? PoolCluster : TestCluster).of(kubo === undefined ? PEERS : PEERS - 1)
+  await using cluster = await (isPool(seed) ? PoolCluster : SpawnedCluster).of(kubo === undefined ? PEERS : PEERS - 1)
   if (kubo !== undefined) {
     const invitation = (await cluster.peer(1).must('invite')).trim()
     kubos.set(await cluster.add(['--join', invitation, '--ipfs', kubo.socket]), new KuboMember(kubo))
@@ -94,14 +94,14 @@ export async function runContentCampaign(options: ContentCampaignOptions): Promi
 }
 
 class Campaign {
-  readonly #cluster: TestCluster
+  readonly #cluster: SpawnedCluster
   readonly #print: (line: string) => void
-  readonly #ids = new Map<TestPeer, string>()
+  readonly #ids = new Map<SpawnedPeer, string>()
   /** By name. */
   readonly #folders = new Map<string, Folder>()
   #added = 0
 
-  constructor(cluster: TestCluster, print: (line: string) => void) {
+  constructor(cluster: SpawnedCluster, print: (line: string) => void) {
     this.#cluster = cluster
     this.#print = print
     for (const peer of cluster.peers) this.#ids.set(peer, peer.runFile.peerId)
@@ -116,7 +116,7 @@ class Campaign {
     }
 
     const adds = Array.from({ length: FIRST_FOLDERS }, () => {
-      const [peer, ...others] = shuffled(random, this.#cluster.peers) as [TestPeer, ...TestPeer[]]
+      const [peer, ...others] = shuffled(random, this.#cluster.peers) as [SpawnedPeer, ...SpawnedPeer[]]
       return this.#adding(random, others.slice(0, FACTOR))(peer)
     })
     await Promise.all(adds)
@@ -128,9 +128,9 @@ class Campaign {
     const { peers } = this.#cluster
     const folders = shuffled(random, [...this.#folders.values()])
     const folder = folders.find(({ isSharded }) => isSharded && random.chance(0.6)) ?? must(folders[0])
-    const holders = shuffled(random, await this.#reporting(folder)) as [TestPeer, ...TestPeer[]]
+    const holders = shuffled(random, await this.#reporting(folder)) as [SpawnedPeer, ...SpawnedPeer[]]
     const others = shuffled(random, peers).filter((peer) => !holders.includes(peer))
-    const [source, target] = [holders.at(-1), others[0]] as [TestPeer, TestPeer]
+    const [source, target] = [holders.at(-1), others[0]] as [SpawnedPeer, SpawnedPeer]
     // Half of the time, the damaged holder has to keep its copy.
     const targets = [target, random.chance(0.5) ? holders[0] : (others[1] ?? source)]
     const victim = round.victim === 'source' || operation === 'remove' ? source : target
@@ -182,7 +182,11 @@ class Campaign {
   }
 
   /** @returns a function that may run again after a failure. */
-  #operation({ operation, random }: Round, folder: Folder, targets: TestPeer[]): (peer: TestPeer) => Promise<void> {
+  #operation(
+    { operation, random }: Round,
+    folder: Folder,
+    targets: SpawnedPeer[],
+  ): (peer: SpawnedPeer) => Promise<void> {
     if (operation === 'add') return this.#adding(random, targets)
     if (operation === 'replace') return this.#adding(random, targets, { poolBytes: folder.poolBytes })
     if (operation === 'add a version') {
@@ -211,7 +215,7 @@ class Campaign {
     return (peer) => this.#remove(peer, folder)
   }
 
-  async #remove(peer: TestPeer, folder: Folder): Promise<void> {
+  async #remove(peer: SpawnedPeer, folder: Folder): Promise<void> {
     if (this.#folders.size > 1) this.#folders.delete(folder.name)
     if (this.#folders.has(folder.name)) return // the last folder stays
     if ((await peer.pins()).has(folder.cid)) await call(peer, 'DELETE', `/pins/${folder.cid}`)
@@ -222,7 +226,11 @@ class Campaign {
   }
 
   /** Writes a new folder, or a version that shares most of its files with the old one. */
-  #adding(random: Random, targets: readonly TestPeer[], old: Partial<Folder> = {}): (peer: TestPeer) => Promise<void> {
+  #adding(
+    random: Random,
+    targets: readonly SpawnedPeer[],
+    old: Partial<Folder> = {},
+  ): (peer: SpawnedPeer) => Promise<void> {
     const { poolBytes } = old
     if (old.name === undefined) this.#added += 1
     const name = old.name ?? `folder-${this.#added}`
@@ -312,7 +320,7 @@ class Campaign {
     this.checkNothingIsLost()
   }
 
-  async #checkReports(folder: Folder, peers: readonly TestPeer[]): Promise<void> {
+  async #checkReports(folder: Folder, peers: readonly SpawnedPeer[]): Promise<void> {
     // A full pool may also shard a small folder.
     const { shards } = JSON.parse(await call(this.#cluster.peer(1), 'GET', `/pins/${folder.cid}`)) as {
       shards?: object
@@ -350,9 +358,9 @@ class Campaign {
   }
 
   /** The peers that report the folder, or its weakest shard, as pinned. */
-  async #reporting({ cid }: Folder): Promise<TestPeer[]> {
+  async #reporting({ cid }: Folder): Promise<SpawnedPeer[]> {
     const { peers } = this.#cluster
-    const statuses = await (peers.find(({ isReady }) => isReady) as TestPeer).statuses(cid)
+    const statuses = await (peers.find(({ isReady }) => isReady) as SpawnedPeer).statuses(cid)
     return peers.filter((peer) => statuses[this.#ids.get(peer) ?? ''] === 'pinned')
   }
 
@@ -363,7 +371,7 @@ class Campaign {
     return peers.filter((peer) => this.#missing(folder, [peer]).length === 0).length >= copies
   }
 
-  #missing({ cid, files }: Folder, peers: readonly TestPeer[], copies = 1): string[] {
+  #missing({ cid, files }: Folder, peers: readonly SpawnedPeer[], copies = 1): string[] {
     let missing = [...files.keys()]
     for (let reads = 0; reads < READS && missing.length > 0; reads += 1) {
       const now = new Set(new StoredFiles(peers.map(nodeDirectory), copies).missing(cid, files))
@@ -398,13 +406,13 @@ async function repeat(what: string, work: () => Promise<void>): Promise<void> {
   if (result !== true) throw result
 }
 
-async function call(peer: TestPeer, method: string, path: string, signal?: AbortSignal): Promise<string> {
+async function call(peer: SpawnedPeer, method: string, path: string, signal?: AbortSignal): Promise<string> {
   const response = await peer.fetch(path, { method, ...(signal && { signal }) })
   const text = await response.text()
   if (!response.ok) throw new Error(`${method} ${path} on ${peer.name}: ${text}`)
   return text
 }
 
-function namesOf(peers: readonly TestPeer[], separator = ' and '): string {
+function namesOf(peers: readonly SpawnedPeer[], separator = ' and '): string {
   return peers.map(({ name }) => name).join(separator)
 }

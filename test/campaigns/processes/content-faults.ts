@@ -3,8 +3,8 @@ import { mkdirSync, rmSync, statSync, truncateSync, watch, writeFileSync } from 
 import { join } from 'node:path'
 
 import { packedBlocks, packFiles, rot } from '../../support/pack-files.ts'
-import { bytesOf, ipfsNodeOf, TestCluster, TestPeer } from '../../support/processes/harness.ts'
 import { killProcess } from '../../support/processes/processes.ts'
+import { bytesOf, ipfsNodeOf, SpawnedCluster, SpawnedPeer } from '../../support/processes/spawned-cluster.ts'
 import { POOL, type Round, shuffled } from './content-plan.ts'
 import { kubos } from './kubo-member.ts'
 import { listKuboFiles } from './stored-files.ts'
@@ -14,19 +14,19 @@ export const SETTINGS = { PINSET_CLUSTER_REPIN_AFTER: '3s' }
 /** Content fits into a peer at its limit only after garbage collection. */
 const SPARE_BYTES = 1_000_000
 
-export const nodeDirectory = (peer: TestPeer): string => kubos.get(peer)?.directory ?? join(peer.directory, 'ipfs')
-const blocksDirectory = (peer: TestPeer): string => join(nodeDirectory(peer), 'blocks')
+export const nodeDirectory = (peer: SpawnedPeer): string => kubos.get(peer)?.directory ?? join(peer.directory, 'ipfs')
+const blocksDirectory = (peer: SpawnedPeer): string => join(nodeDirectory(peer), 'blocks')
 
 /** Its peers have small, unequal disks. */
-export class PoolCluster extends TestCluster {
-  protected override createPeer(name: string): TestPeer {
+export class PoolCluster extends SpawnedCluster {
+  protected override createPeer(name: string): SpawnedPeer {
     const peer = new SmallPeer(name, this.directoryOf(name))
     peer.storageMax = `${POOL.diskMegabytes[this.peers.length]}MB`
     return peer
   }
 }
 
-class SmallPeer extends TestPeer {
+class SmallPeer extends SpawnedPeer {
   storageMax = ''
 
   override start(env: Readonly<Record<string, string>> = {}): Promise<void> {
@@ -35,14 +35,14 @@ class SmallPeer extends TestPeer {
 }
 
 /** Only the first holder loses bytes, so a good copy of everything is left. */
-export async function damage(round: Round, holders: readonly [TestPeer, ...TestPeer[]]): Promise<void> {
+export async function damage(round: Round, holders: readonly [SpawnedPeer, ...SpawnedPeer[]]): Promise<void> {
   const { fault, random } = round
   const [peer] = holders
   const kubo = kubos.get(peer)
   if (kubo !== undefined && fault !== 'reach the storage limit') return await kubo.damage(round)
 
   const wipe = (): void => rmSync(blocksDirectory(peer), { recursive: true, maxRetries: 5 })
-  const restart = async (each: TestPeer, change: (index: string) => void, settings = {}): Promise<void> => {
+  const restart = async (each: SpawnedPeer, change: (index: string) => void, settings = {}): Promise<void> => {
     await each.kill()
     change(join(blocksDirectory(each), 'index.sqlite'))
     await each.start({ ...SETTINGS, ...settings })
@@ -87,7 +87,7 @@ function replaceIndex(path: string, bytes?: Uint8Array): void {
  *
  * @returns the moment of the kill, for people.
  */
-export async function killDuring(round: Round, victim: TestPeer, work: Promise<unknown>): Promise<string> {
+export async function killDuring(round: Round, victim: SpawnedPeer, work: Promise<unknown>): Promise<string> {
   let changes = 0
   const killed = Promise.withResolvers<string>()
   const kill = async (moment: string): Promise<string> => {

@@ -4,12 +4,12 @@ import { dirname, join } from 'node:path'
 
 import type { Random } from '../../simulation/simulator/random.ts'
 import type { TestKubo } from '../../support/kubo/test-kubo.ts'
-import type { TestPeer } from '../../support/processes/harness.ts'
+import type { SpawnedPeer } from '../../support/processes/spawned-cluster.ts'
 import { type Round, shuffled } from './content-plan.ts'
 import { listKuboFiles } from './stored-files.ts'
 
 /** The peers that use a Kubo. */
-export const kubos = new WeakMap<TestPeer, KuboMember>()
+export const kubos = new WeakMap<SpawnedPeer, KuboMember>()
 
 export class KuboMember {
   readonly directory: string

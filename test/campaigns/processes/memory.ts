@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-import { ipfsNodeOf, type TestPeer, until } from '../../support/processes/harness.ts'
+import { ipfsNodeOf, type SpawnedPeer, until } from '../../support/processes/spawned-cluster.ts'
 
 const PROBE = new URL('./memory-probe.mjs', import.meta.url).href
 
@@ -22,7 +22,7 @@ export class MemoryProbe implements Disposable {
   }
 
   /** One line for each peer. Peers that were started again begin with little memory. */
-  async figures(peers: readonly TestPeer[]): Promise<string> {
+  async figures(peers: readonly SpawnedPeer[]): Promise<string> {
     const lines: string[] = []
     for (const peer of peers) {
       const minutes = (Date.now() - statSync(join(peer.directory, 'run.json')).mtimeMs) / 60_000

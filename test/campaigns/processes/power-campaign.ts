@@ -16,7 +16,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 
 import { must } from '../../../packages/ipfs-connector/test/samples.ts'
 import type { Random } from '../../simulation/simulator/random.ts'
-import { ipfsNodeOf, type TestPeer, until } from '../../support/processes/harness.ts'
+import { ipfsNodeOf, type SpawnedPeer, until } from '../../support/processes/spawned-cluster.ts'
 import { afterChanges, FailingSync, PowerCluster } from './power-faults.ts'
 import { Judge, Violation } from './power-judge.ts'
 import { call, Load } from './power-load.ts'
@@ -100,9 +100,9 @@ class Campaign {
   }
 
   /** Afterwards, at least the victims are off. */
-  async #fault({ moment, last, random }: Round, victims: readonly TestPeer[]): Promise<void> {
+  async #fault({ moment, last, random }: Round, victims: readonly SpawnedPeer[]): Promise<void> {
     const cluster = this.#cluster
-    const [first] = victims as [TestPeer]
+    const [first] = victims as [SpawnedPeer]
     switch (moment) {
       case 'ack':
         await this.load.perform(last, first, random, this.#signal)
@@ -130,7 +130,7 @@ class Campaign {
     }
   }
 
-  async #duringLoad(peers: readonly TestPeer[], random: Random, fault: () => Promise<unknown>): Promise<void> {
+  async #duringLoad(peers: readonly SpawnedPeer[], random: Random, fault: () => Promise<unknown>): Promise<void> {
     const ended = new AbortController()
     const signal = AbortSignal.any([ended.signal, this.#signal])
     const load = this.load.run(peers, random, signal)
@@ -198,7 +198,7 @@ class Campaign {
    *
    * @returns the result, for people.
    */
-  async #collect(peer: TestPeer): Promise<string> {
+  async #collect(peer: SpawnedPeer): Promise<string> {
     const signal = AbortSignal.any([AbortSignal.timeout(PATIENCE_MS), this.#signal])
     try {
       const { peer_map: results } = JSON.parse(await call(peer, 'POST', '/ipfs/gc?local=true', signal)) as {

@@ -4,8 +4,8 @@ import { once } from 'node:events'
 import { watch } from 'node:fs'
 import { join } from 'node:path'
 
-import { TestCluster, TestPeer } from '../../support/processes/harness.ts'
 import { canMountLoopDisks, LoopDisks } from '../../support/processes/loop-disks.ts'
+import { SpawnedCluster, SpawnedPeer } from '../../support/processes/spawned-cluster.ts'
 import { checkAbility, hasTools } from '../../support/tools.ts'
 import { PEERS } from './power-plan.ts'
 import { addSomeLostSectors, readWriteAheadLogs } from './reordered-sectors.ts'
@@ -19,7 +19,7 @@ export function canCutPower(): boolean {
   return checkAbility('power cuts', status === 0, `this computer cannot trace a process: ${stderr.trim()}`)
 }
 
-export class PowerCluster extends TestCluster {
+export class PowerCluster extends SpawnedCluster {
   readonly #disks = new LoopDisks()
   /** True at every second cut. */
   #reordersSectors = false
@@ -37,7 +37,7 @@ export class PowerCluster extends TestCluster {
    * Cuts the power of these machines at the same time. Afterwards their disks are mounted again, and their peers are
    * off.
    */
-  async cut(peers: readonly TestPeer[]): Promise<void> {
+  async cut(peers: readonly SpawnedPeer[]): Promise<void> {
     const paths = peers.map(({ name }) => this.directoryOf(name))
     if (paths.length === 0) return
     // `kill` stops the processes before it returns. So they never see an error of the disk, as in a real power cut.
@@ -59,13 +59,13 @@ export class PowerCluster extends TestCluster {
     await super[Symbol.asyncDispose]()
   }
 
-  protected override createPeer(name: string): TestPeer {
-    return new TestPeer(name, this.#disks.outside(join(this.directoryOf(name), 'data')), this.#disks.host)
+  protected override createPeer(name: string): SpawnedPeer {
+    return new SpawnedPeer(name, this.#disks.outside(join(this.directoryOf(name), 'data')), this.#disks.host)
   }
 }
 
 /** Resolves at this number of changes to the packs and the index of a peer, or at the end of `work`. */
-export async function afterChanges(peer: TestPeer, count: number, work: Promise<unknown>): Promise<void> {
+export async function afterChanges(peer: SpawnedPeer, count: number, work: Promise<unknown>): Promise<void> {
   const reached = Promise.withResolvers<void>()
   const watcher = watch(join(peer.directory, 'ipfs', 'blocks'), () => {
     count -= 1

@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path'
 
-import type { TestPeer } from '../../support/processes/harness.ts'
+import type { SpawnedPeer } from '../../support/processes/spawned-cluster.ts'
 import { call, type Item, type Load, type PinStatus, serves } from './power-load.ts'
 import { StoredFiles } from './stored-files.ts'
 
@@ -15,11 +15,11 @@ const READS = 3
 export class Violation extends Error {}
 
 export class Judge {
-  readonly #peers: readonly TestPeer[]
+  readonly #peers: readonly SpawnedPeer[]
   readonly #load: Load
   readonly #signal: AbortSignal
 
-  constructor(peers: readonly TestPeer[], load: Load, signal: AbortSignal) {
+  constructor(peers: readonly SpawnedPeer[], load: Load, signal: AbortSignal) {
     this.#peers = peers
     this.#load = load
     this.#signal = signal
@@ -42,7 +42,7 @@ export class Judge {
   /**
    * A peer has the files of each pin that it reports as pinned, and serves nothing that it has confirmed as private.
    */
-  async checkPeer(peer: TestPeer): Promise<void> {
+  async checkPeer(peer: SpawnedPeer): Promise<void> {
     const reported = async (items: readonly Item[]): Promise<Item[]> => {
       const statuses = await this.#list<PinStatus>(peer, '/pins?local=true')
       return items.filter(({ cid }) => statuses.get(cid)?.peer_map[peer.runFile.peerId]?.status === 'pinned')
@@ -66,7 +66,7 @@ export class Judge {
    *
    * @throws {Error} without a quorum.
    */
-  async checkPinset(peer: TestPeer): Promise<void> {
+  async checkPinset(peer: SpawnedPeer): Promise<void> {
     const pins = await this.#list<{ cid: string; visibility?: string }>(peer, '/allocations?consistency=linearizable')
     for (const item of this.#load.items) {
       const pin = pins.get(item.cid)
@@ -80,7 +80,7 @@ export class Judge {
   }
 
   /** @throws {Error} until each pin has all its copies. */
-  async checkCopies(peer: TestPeer): Promise<void> {
+  async checkCopies(peer: SpawnedPeer): Promise<void> {
     const statuses = await this.#list<PinStatus>(peer, '/pins')
     for (const item of this.#load.kept) {
       const status = statuses.get(item.cid)
@@ -106,13 +106,13 @@ export class Judge {
   }
 
   /** The lines of a response, by their CIDs. */
-  async #list<Line extends { readonly cid: string }>(peer: TestPeer, path: string): Promise<Map<string, Line>> {
+  async #list<Line extends { readonly cid: string }>(peer: SpawnedPeer, path: string): Promise<Map<string, Line>> {
     const lines = (await call(peer, 'GET', path, this.#signal)).split('\n').filter((line) => line !== '')
     return new Map(lines.map((line) => JSON.parse(line) as Line).map((line) => [line.cid, line]))
   }
 }
 
-function incompleteOn(peer: TestPeer, items: readonly Item[]): Item[] {
+function incompleteOn(peer: SpawnedPeer, items: readonly Item[]): Item[] {
   let incomplete = [...items]
   for (let reads = 0; reads < READS && incomplete.length > 0; reads += 1) {
     const stored = new StoredFiles([join(peer.directory, 'ipfs')])

@@ -8,7 +8,7 @@ import { get, type IncomingMessage } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
 
 import type { Random } from '../../simulation/simulator/random.ts'
-import { inlineCidOf, type TestPeer, until } from '../../support/processes/harness.ts'
+import { inlineCidOf, type SpawnedPeer, until } from '../../support/processes/spawned-cluster.ts'
 import type { Files } from './stored-files.ts'
 
 export type Operation = 'add' | 'add and wait' | 'add again' | 'pin' | 'move' | 'remove' | 'hide' | 'hide a site'
@@ -31,9 +31,9 @@ export interface Item {
   /** A write runs, or got no response. Such an item gets no further write. */
   isBusy: boolean
   /** Peers that have to keep a copy, and have reported it as pinned. */
-  readonly holders: Set<TestPeer>
+  readonly holders: Set<SpawnedPeer>
   /** Peers that have confirmed that the item is private. Another peer may not know it yet. */
-  readonly privateOn: Set<TestPeer>
+  readonly privateOn: Set<SpawnedPeer>
 }
 
 export interface PinStatus {
@@ -47,10 +47,10 @@ export class Load {
   /** The items that were published under a domain. */
   readonly domains = new Map<Item, string>()
   acknowledged = 0
-  readonly #peers: readonly TestPeer[]
+  readonly #peers: readonly SpawnedPeer[]
   #names = 0
 
-  constructor(peers: readonly TestPeer[]) {
+  constructor(peers: readonly SpawnedPeer[]) {
     this.#peers = peers
   }
 
@@ -59,7 +59,7 @@ export class Load {
   }
 
   /** Sends random operations to these peers, three at a time, until the signal is aborted. Operations may fail. */
-  async run(peers: readonly TestPeer[], random: Random, signal: AbortSignal, count = Infinity): Promise<void> {
+  async run(peers: readonly SpawnedPeer[], random: Random, signal: AbortSignal, count = Infinity): Promise<void> {
     const work = async (own: Random): Promise<void> => {
       while (!signal.aborted && count >= 1) {
         count -= 1
@@ -75,7 +75,7 @@ export class Load {
    *
    * @throws {Error} without an acknowledgement.
    */
-  async perform(operation: Operation, peer: TestPeer, random: Random, signal: AbortSignal): Promise<void> {
+  async perform(operation: Operation, peer: SpawnedPeer, random: Random, signal: AbortSignal): Promise<void> {
     const post = (path: string): Promise<string> => call(peer, 'POST', path, signal)
     const [item] = random.shuffle(this.items.filter((each) => !each.isBusy && fits(operation, each)))
     if (operation === 'pin') {
@@ -130,7 +130,7 @@ export class Load {
 
   /** @returns a busy item. */
   async #add(
-    peer: TestPeer,
+    peer: SpawnedPeer,
     random: Random,
     signal: AbortSignal,
     visibility: Item['visibility'],
@@ -149,7 +149,7 @@ export class Load {
     return item
   }
 
-  async #waitForCopies(item: Item, peer: TestPeer, signal: AbortSignal): Promise<void> {
+  async #waitForCopies(item: Item, peer: SpawnedPeer, signal: AbortSignal): Promise<void> {
     const isDone = async (): Promise<boolean> =>
       signal.aborted || this.recordHolders(item, JSON.parse(await call(peer, 'GET', `/pins/${item.cid}`, signal)))
     // The status of a peer without power would never come.
@@ -178,7 +178,7 @@ function fits(operation: Operation, { pin, visibility, files }: Item): boolean {
   return pin === 'kept' && (operation === 'move' || operation === 'remove')
 }
 
-async function hide(item: Item, peer: TestPeer, signal: AbortSignal): Promise<void> {
+async function hide(item: Item, peer: SpawnedPeer, signal: AbortSignal): Promise<void> {
   Object.assign(item, { isBusy: true, visibility: 'unknown' })
   await call(peer, 'POST', `/pins/${item.cid}/visibility?visibility=private`, signal)
   Object.assign(item, { isBusy: false, visibility: 'private' })
@@ -189,7 +189,7 @@ async function hide(item: Item, peer: TestPeer, signal: AbortSignal): Promise<vo
 async function upload(
   { name, files }: Pick<Item, 'name' | 'files'>,
   options: string,
-  peer: TestPeer,
+  peer: SpawnedPeer,
   signal: AbortSignal,
 ): Promise<string> {
   const body = new FormData()
@@ -201,7 +201,7 @@ async function upload(
 
 /** @throws {Error} unless the peer responds with success. */
 export async function call(
-  peer: TestPeer,
+  peer: SpawnedPeer,
   method: string,
   path: string,
   signal: AbortSignal,
@@ -216,7 +216,7 @@ export async function call(
 }
 
 /** Asks the public gateway. Unlike `fetch`, `get` can set the header `Host`. */
-export async function serves(peer: TestPeer, path: string, host = '127.0.0.1'): Promise<boolean> {
+export async function serves(peer: SpawnedPeer, path: string, host = '127.0.0.1'): Promise<boolean> {
   const request = get(`${peer.runFile.gateway}${path}`, { headers: { host }, agent: false })
   const [response] = (await once(request, 'response')) as [IncomingMessage]
   return response.resume().statusCode === 200

@@ -2,7 +2,7 @@
 import { appendFileSync, globSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 
-import type { TestPeer } from '../../support/processes/harness.ts'
+import type { SpawnedPeer } from '../../support/processes/spawned-cluster.ts'
 
 const SECTOR_BYTES = 512
 
@@ -12,7 +12,7 @@ interface CachedFile {
 }
 
 /** Call this before the cut, when the peer writes no more. */
-export function readWriteAheadLogs({ directory }: TestPeer): CachedFile[] {
+export function readWriteAheadLogs({ directory }: SpawnedPeer): CachedFile[] {
   return globSync('consensus/*/*.log', { cwd: directory }).map((name) => {
     const path = join(directory, name)
     return { path, bytes: readFileSync(path) }

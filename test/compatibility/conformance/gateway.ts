@@ -5,7 +5,7 @@ import { globSync, openAsBlob } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 
-import { type TestPeer, until } from '../../support/processes/harness.ts'
+import { type SpawnedPeer, until } from '../../support/processes/spawned-cluster.ts'
 
 interface Group {
   readonly name: string
@@ -45,7 +45,7 @@ const INCOMPLETE = { suffix: 'missing-block.car', root: 'QmYhmPjhFjYFyaoiuNzYv8W
 const IDENTITY_CIDS = ['bafkqabtimvwgy3yk', 'bafkqaf3imvwgy3zaneqgc3janfxgy2lomvscay3jmqfa']
 
 /** Publishes the content of the folder `fixtures` beside the program. */
-export async function addFixtures(peer: TestPeer, program: string): Promise<void> {
+export async function addFixtures(peer: SpawnedPeer, program: string): Promise<void> {
   const post = async (path: string, body: FormData | null = null, status = 200): Promise<void> => {
     const response = await peer.fetch(path, { method: 'POST', body })
     if (response.status !== status) throw new Error(`POST ${path}: ${await response.text()}`)
@@ -70,7 +70,7 @@ export async function addFixtures(peer: TestPeer, program: string): Promise<void
 
 /** Counts the checks of a group. A check is a subtest without subtests. Skipped tests do not count. */
 export async function runGroup(
-  peer: TestPeer,
+  peer: SpawnedPeer,
   program: string,
   { specs, test = '.*' }: Group,
 ): Promise<{ passed: number; checks: number; output: string }> {

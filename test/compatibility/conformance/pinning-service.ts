@@ -5,7 +5,7 @@ import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 
-import type { TestPeer } from '../../support/processes/harness.ts'
+import type { SpawnedPeer } from '../../support/processes/spawned-cluster.ts'
 
 export const PINNING_CHECKS = 9
 
@@ -20,7 +20,7 @@ const TIMEOUT_MS = 600_000
 const run = promisify(execFile)
 
 /** @param spec - the path or URL of the OpenAPI document, against which the suite checks the responses. */
-export async function runPinningSuite(peer: TestPeer, spec = SPEC_URL): Promise<{ passed: number; output: string }> {
+export async function runPinningSuite(peer: SpawnedPeer, spec = SPEC_URL): Promise<{ passed: number; output: string }> {
   if (!existsSync(CACHE)) await install()
   patch('constants.js', /(?<=^const specLocation = ).*/m, JSON.stringify(spec))
   // The suite expects its pins in the list of finished pins, but provides no content. Identity CIDs contain theirs.

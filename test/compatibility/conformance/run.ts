@@ -5,7 +5,7 @@
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 
-import { TestCluster } from '../../support/processes/harness.ts'
+import { SpawnedCluster } from '../../support/processes/spawned-cluster.ts'
 import { addFixtures, GROUPS, runGroup } from './gateway.ts'
 import { PINNING_CHECKS, runPinningSuite } from './pinning-service.ts'
 
@@ -19,7 +19,7 @@ const program = resolve(values['gateway-tests'])
 // Two checks expect the status 401 without a valid token.
 process.env['PINSET_API_REQUIRE_LOGIN'] = 'true'
 // A peer that listens only on loopback uses no public routing.
-await using cluster = await TestCluster.of(1)
+await using cluster = await SpawnedCluster.of(1)
 const peer = cluster.peer(1)
 
 // This suite deletes all pins, so it runs before the fixtures are added.

@@ -7,13 +7,13 @@ import { describe, expect, it } from 'vitest'
 import { OWNERS } from '../../../packages/consensus/src/machine/owner-table.ts'
 import { openStoppedPeer } from '../../../packages/peer/src/offline/stopped-peer.ts'
 import { AppliedState } from '../../../packages/replica/src/state/applied-state.ts'
-import { startPeer, type TestPeer } from '../../support/peers/index.ts'
+import { type InProcessPeer, startPeer } from '../../support/peers/index.ts'
 import { countByTable, readRows } from './fixture.ts'
 
 const CID = 'bafkqaaa'
 
 /** Pins a CID, stops the peer, and changes the sums of its owners. */
-async function pinWithWrongSums(peer: TestPeer, sums: object): Promise<void> {
+async function pinWithWrongSums(peer: InProcessPeer, sums: object): Promise<void> {
   await peer.must(['pin', 'add', CID])
   const owners = (await readRows(peer.cluster.backup())).filter(({ table }) => table === OWNERS.name)
   await peer.shutDown()

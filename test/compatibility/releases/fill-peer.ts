@@ -3,7 +3,7 @@ import { TICKET_BYTES } from '@pinset/interface'
 import assert from 'node:assert/strict'
 
 import { invitationToToken, tokenToInvitation } from '../../../packages/peer/src/auth/invitation-text.ts'
-import { blocksToCar, cidText, folderToCar, startPeer, type TestPeer, until } from '../../support/peers/index.ts'
+import { blocksToCar, cidText, folderToCar, type InProcessPeer, startPeer, until } from '../../support/peers/index.ts'
 import { findShards } from '../../support/peers/pool.ts'
 import { type Contents, expandFiles, readRows, type Upload } from './fixture.ts'
 import { deriveKey, PASSWORD } from './keys.ts'
@@ -15,7 +15,7 @@ const INLINE = { one: 'bafkqaa3pnzsq', two: 'bafkqaa3uo5xq', hello: 'bafkqablimv
 
 export const AS_SHARDS = 'replication=1&shard=true&shard-size=300000'
 
-export async function fillPeer(peer: TestPeer): Promise<Contents> {
+export async function fillPeer(peer: InProcessPeer): Promise<Contents> {
   const { admin } = peer
   await admin.resume()
   await admin.setReplication({ min: 1, max: 2 })
@@ -52,7 +52,7 @@ export async function fillPeer(peer: TestPeer): Promise<Contents> {
 }
 
 /** Each user has a password, so that no token is random. */
-async function addUsers(peer: TestPeer): Promise<Pick<Contents, 'users' | 'quota'>> {
+async function addUsers(peer: InProcessPeer): Promise<Pick<Contents, 'users' | 'quota'>> {
   const users = [
     { name: 'alice', scope: 'pin', owner: 'alice', expireAtMs: null },
     { name: 'ci', scope: 'add', owner: 'alice', expireAtMs: FAR_FUTURE_MS },
@@ -67,7 +67,7 @@ async function addUsers(peer: TestPeer): Promise<Pick<Contents, 'users' | 'quota
 }
 
 async function upload(
-  peer: TestPeer,
+  peer: InProcessPeer,
   given: Pick<Upload, 'name' | 'files'> & Partial<Upload>,
   query = '',
 ): Promise<Upload> {
@@ -82,7 +82,7 @@ async function upload(
   return { owner, name, version, cid, visibility, files, repeat }
 }
 
-async function addSharded(peer: TestPeer): Promise<Contents['sharded']> {
+async function addSharded(peer: InProcessPeer): Promise<Contents['sharded']> {
   const files = { a: 'A', b: 'B', c: 'C', d: 'D' }
   const added = await upload(peer, { name: 'film', files, repeat: 140_000 }, AS_SHARDS)
   const shards = await findShards(peer, added.cid)
@@ -90,7 +90,7 @@ async function addSharded(peer: TestPeer): Promise<Contents['sharded']> {
   return { ...added, shards: shards.map(({ cid }) => String(cid)) }
 }
 
-async function publishSite(peer: TestPeer): Promise<Contents['site']> {
+async function publishSite(peer: InProcessPeer): Promise<Contents['site']> {
   const domain = 'site.example'
   const added = await upload(peer, { name: 'site', visibility: 'public', files: { 'index.html': 'public page' } })
   await peer.admin.publish('site', { domain })
@@ -98,7 +98,7 @@ async function publishSite(peer: TestPeer): Promise<Contents['site']> {
   return { ...added, domain, ipnsName: publication.ipnsName }
 }
 
-async function publishList({ admin }: TestPeer, purpose: string): Promise<Contents['publicList']> {
+async function publishList({ admin }: InProcessPeer, purpose: string): Promise<Contents['publicList']> {
   const { publication } = await admin.addPublication({ isList: true, privateKey: deriveKey(purpose) })
   const readValue = async (): Promise<string> =>
     (await Array.fromAsync(admin.publications())).find(({ isList }) => isList)?.value ?? ''
@@ -108,7 +108,7 @@ async function publishList({ admin }: TestPeer, purpose: string): Promise<Conten
 }
 
 /** Follows a list that then loses a pin. In the end the follow has no origin, so a poll contacts nobody. */
-async function followList(peer: TestPeer): Promise<Contents['follow']> {
+async function followList(peer: InProcessPeer): Promise<Contents['follow']> {
   const untilRowIn = (wanted: string): Promise<void> =>
     until(async () => (await readRows(peer.admin.backup())).some(({ table }) => table === wanted))
 
@@ -131,7 +131,7 @@ async function followList(peer: TestPeer): Promise<Contents['follow']> {
 }
 
 /** Adds a pin without content, a refused write, an import, and blocks without a pin. */
-async function addUnfinishedWork({ admin }: TestPeer): Promise<Contents['unfinished']> {
+async function addUnfinishedWork({ admin }: InProcessPeer): Promise<Contents['unfinished']> {
   const cid = await cidText('nobody has this')
   const options = {
     name: 'wanted',
@@ -155,7 +155,7 @@ function createUuidV7(): string {
 }
 
 /** The recorded text has a ticket of zeros, so it lets nobody in. */
-async function invite({ admin }: TestPeer): Promise<Contents['invitation']> {
+async function invite({ admin }: InProcessPeer): Promise<Contents['invitation']> {
   const name = 'laptop'
   const { token } = await admin.invite({ name, expireAtMs: FAR_FUTURE_MS, mayBeAway: true })
 

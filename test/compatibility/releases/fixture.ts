@@ -11,8 +11,8 @@ import { buffer } from 'node:stream/consumers'
 import { gunzipSync, gzipSync } from 'node:zlib'
 
 import { readRecords } from '../../../scripts/formats/records.ts'
+import { InProcessPeer } from '../../support/peers/in-process-peer.ts'
 import { LOCAL_TOKEN } from '../../support/peers/index.ts'
-import { TestPeer } from '../../support/peers/test-peer.ts'
 
 /** A version of a name, with the text of each of its files. */
 export interface Upload {
@@ -66,8 +66,8 @@ export function expandFiles({ files, repeat }: Pick<Upload, 'files' | 'repeat'>)
 }
 
 /** A peer without a data directory. Its user `root` is the administrator of the machine. */
-export async function createEmptyPeer(logger: Logger = silentLogger): Promise<TestPeer> {
-  const peer = new TestPeer(await mkdtemp(join(tmpdir(), 'pinset-')), logger)
+export async function createEmptyPeer(logger: Logger = silentLogger): Promise<InProcessPeer> {
+  const peer = new InProcessPeer(await mkdtemp(join(tmpdir(), 'pinset-')), logger)
   peer.tokens.root = LOCAL_TOKEN
   return peer
 }

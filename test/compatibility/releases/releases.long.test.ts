@@ -11,7 +11,7 @@ import { tokenToInvitation } from '../../../packages/peer/src/auth/invitation-te
 import { EXTENSIONS } from '../../../packages/peer/src/extensions.ts'
 import { REPLICA_TABLES } from '../../../packages/replica/src/state/replica-tables.ts'
 import { RELEASED_VERSION } from '../../../scripts/formats/records.ts'
-import { LOCAL_TOKEN, readPinset, startPeer, type TestPeer, until } from '../../support/peers/index.ts'
+import { type InProcessPeer, LOCAL_TOKEN, readPinset, startPeer, until } from '../../support/peers/index.ts'
 import { findShards, findWrongFiles } from '../../support/peers/pool.ts'
 import { AS_SHARDS } from './fill-peer.ts'
 import {
@@ -51,7 +51,7 @@ describe.each(RELEASES)('release %s', { timeout: 180_000 }, (release) => {
   const paths = pathsOf(release)
   const expected = JSON.parse(readFileSync(paths.expected, 'utf8')) as Expected
 
-  async function copyPeer(logger?: Logger): Promise<TestPeer> {
+  async function copyPeer(logger?: Logger): Promise<InProcessPeer> {
     const peer = await createEmptyPeer(logger)
     await extractArchive(paths.data, peer.directory)
     await writeKeyFiles(peer.directory)
@@ -59,7 +59,7 @@ describe.each(RELEASES)('release %s', { timeout: 180_000 }, (release) => {
   }
 
   /** Leaves all changes only in the log. */
-  async function rewindState({ directory }: TestPeer): Promise<void> {
+  async function rewindState({ directory }: InProcessPeer): Promise<void> {
     await removeFiles(directory, ['consensus/state-*'])
     await extractArchive(paths.firstState, directory)
   }
@@ -150,7 +150,7 @@ async function removeFiles(directory: string, patterns: readonly string[]): Prom
   for (const name of globSync(patterns, { cwd: directory })) await rm(join(directory, name), { recursive: true })
 }
 
-async function expectState(peer: TestPeer, expected: Expected): Promise<void> {
+async function expectState(peer: InProcessPeer, expected: Expected): Promise<void> {
   const { admin, cluster } = peer
   const { uploads, sharded, site, denied, removed, unfinished, quota } = expected
 
@@ -173,7 +173,10 @@ async function expectState(peer: TestPeer, expected: Expected): Promise<void> {
   expect(await admin.exportKey(site.ipnsName)).toBe(deriveKey('site'))
 }
 
-async function expectContent(peer: TestPeer, { uploads, sharded, site, denied, signedUrl }: Expected): Promise<void> {
+async function expectContent(
+  peer: InProcessPeer,
+  { uploads, sharded, site, denied, signedUrl }: Expected,
+): Promise<void> {
   for (const upload of [...uploads, sharded, site]) {
     await peer.untilPinned(upload.cid)
     expect(await findWrongFiles(peer, upload.cid, expandFiles(upload))).toEqual([])
@@ -187,7 +190,7 @@ async function expectContent(peer: TestPeer, { uploads, sharded, site, denied, s
 }
 
 /** A volunteer builds a list again, and accepts it only if it gets the same root. */
-async function expectPublicList(peer: TestPeer, { publicList, site }: Expected): Promise<void> {
+async function expectPublicList(peer: InProcessPeer, { publicList, site }: Expected): Promise<void> {
   // The stored record has expired.
   await peer.admin.addPublication({ isList: true })
   await until(async () => (await peer.visit(`/ipns/${publicList.ipnsName}?format=ipns-record`)).status === 200)
@@ -201,7 +204,7 @@ async function expectPublicList(peer: TestPeer, { publicList, site }: Expected):
 }
 
 /** The next version of a sharded pin reads the lists of the old shards, to use them again. */
-async function expectWrites(peer: TestPeer, { sharded }: Expected): Promise<void> {
+async function expectWrites(peer: InProcessPeer, { sharded }: Expected): Promise<void> {
   const { name, version, shards } = sharded
   const files = expandFiles({ ...sharded, files: { '0': 'N', ...sharded.files } })
   const { '': cid } = await peer.add('root', `name=${name}&${AS_SHARDS}`, files)
@@ -213,6 +216,6 @@ async function expectWrites(peer: TestPeer, { sharded }: Expected): Promise<void
   expect(await findWrongFiles(peer, cid, files)).toEqual([])
 }
 
-async function listShards(peer: TestPeer, root: string): Promise<string[]> {
+async function listShards(peer: InProcessPeer, root: string): Promise<string[]> {
   return (await findShards(peer, root)).map(({ cid }) => String(cid))
 }

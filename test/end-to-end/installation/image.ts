@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { copyFileSync, cpSync, mkdirSync, readFileSync, realpathSync, rmSync, symlinkSync } from 'node:fs'
 import { basename, join } from 'node:path'
 
-import { until } from '../../support/processes/harness.ts'
+import { until } from '../../support/processes/spawned-cluster.ts'
 import { checkAbility, hasTools, isRoot } from '../../support/tools.ts'
 
 const PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'

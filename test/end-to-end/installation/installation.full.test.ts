@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
-import { until } from '../../support/processes/harness.ts'
 import { blocksOf, findInvitation } from '../../support/processes/pages.ts'
+import { until } from '../../support/processes/spawned-cluster.ts'
 import { canMakeMachines, MachineCluster } from '../machines/machines.ts'
 import { canMakeImage, Image, pack, RunningMachine } from './image.ts'
 

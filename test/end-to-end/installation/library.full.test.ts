@@ -9,8 +9,8 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 
 import { freePorts } from '../../../benchmarks/support/free-ports.ts'
-import { until } from '../../support/processes/harness.ts'
 import { blocksOf, REPOSITORY } from '../../support/processes/pages.ts'
+import { until } from '../../support/processes/spawned-cluster.ts'
 import { LIBRARIES, packLibraries, run, TSC } from './packed-libraries.ts'
 
 const READMES = ['replica', 'consensus', 'storage']

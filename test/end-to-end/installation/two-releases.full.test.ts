@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { ClientLoad } from '../../support/processes/client-load.ts'
-import { cidOf, PINSET, TestCluster, type TestPeer, until } from '../../support/processes/harness.ts'
 import { buildNextRelease } from '../../support/processes/next-release.ts'
+import { cidOf, PINSET, SpawnedCluster, type SpawnedPeer, until } from '../../support/processes/spawned-cluster.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'pinset-next-'))
 let nextRelease = ''
@@ -16,7 +16,7 @@ beforeAll(async () => {
 })
 afterAll(() => rmSync(directory, { recursive: true, force: true }))
 
-async function upgrade(peer: TestPeer, program = nextRelease): Promise<void> {
+async function upgrade(peer: SpawnedPeer, program = nextRelease): Promise<void> {
   expect(await peer.stop()).toBe(0)
   peer.program = program
   await peer.start()
@@ -29,7 +29,7 @@ const NEW_COMMANDS = [
   ['invite', 'laptop'],
 ]
 
-async function expectRefusals(peer: TestPeer, oldPeers: string): Promise<void> {
+async function expectRefusals(peer: SpawnedPeer, oldPeers: string): Promise<void> {
   const refusal = `needs a newer release on ${oldPeers}; upgrade it there`
   for (const command of NEW_COMMANDS) {
     // The members learn of an upgrade a moment after the start.
@@ -42,14 +42,14 @@ async function expectRefusals(peer: TestPeer, oldPeers: string): Promise<void> {
   }
 }
 
-async function makeLeader(cluster: TestCluster, peer: TestPeer): Promise<void> {
+async function makeLeader(cluster: SpawnedCluster, peer: SpawnedPeer): Promise<void> {
   await until(`${peer.name} leads`, async () => {
     await peer.client.transferLeadership((await peer.client.id()).id)
     return (await cluster.leader()) === peer
   })
 }
 
-async function expectBuilds(peer: TestPeer, count: number): Promise<void> {
+async function expectBuilds(peer: SpawnedPeer, count: number): Promise<void> {
   await until(`peers ls shows ${count} builds`, async () => {
     const builds = (await peer.must('peers', 'ls')).match(/Build: \S+\+\w{7}$/gmu)
     return builds?.length === 3 && new Set(builds).size === count
@@ -64,8 +64,8 @@ function listFiles(folder: string): string[] {
 
 describe('two releases in one cluster', () => {
   it('peers are upgraded one by one without a failed write, and use new forms when all know them', async () => {
-    await using cluster = await TestCluster.of(3)
-    const [first, second, third] = cluster.peers as [TestPeer, TestPeer, TestPeer]
+    await using cluster = await SpawnedCluster.of(3)
+    const [first, second, third] = cluster.peers as [SpawnedPeer, SpawnedPeer, SpawnedPeer]
     await using load = new ClientLoad(4, () => [first, second, third])
 
     // An old peer leads, and then the new one.

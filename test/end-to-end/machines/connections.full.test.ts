@@ -1,17 +1,17 @@
 import { describe, expect, it } from 'vitest'
 
-import { cidOf, type TestPeer, until } from '../../support/processes/harness.ts'
+import { cidOf, type SpawnedPeer, until } from '../../support/processes/spawned-cluster.ts'
 import { canMakeMachines, MachineCluster } from './machines.ts'
 import { ip, nft } from './namespaces.ts'
 
 /** Pins on one peer, and waits until all have applied the pin. */
-async function expectWrite(cluster: MachineCluster, peer: TestPeer, text: string): Promise<void> {
+async function expectWrite(cluster: MachineCluster, peer: SpawnedPeer, text: string): Promise<void> {
   const cid = cidOf(text)
   await until(`${peer.name} can write`, async () => (await peer.fetch(`/pins/${cid}`, { method: 'POST' })).ok)
   for (const each of cluster.peers) await until(`${each.name} has the pin`, async () => (await each.pins()).has(cid))
 }
 
-async function statusWith(peer: TestPeer, ...texts: readonly string[]): Promise<void> {
+async function statusWith(peer: SpawnedPeer, ...texts: readonly string[]): Promise<void> {
   await until(`the status on ${peer.name} has "${texts.join('", "')}"`, async () => {
     const status = await peer.must('cluster', 'status')
     for (const text of texts) expect(status).toContain(text)
@@ -32,7 +32,7 @@ describe.skipIf(!canMakeMachines())('connections between machines', () => {
     const server = cluster.addMachine('server')
     const [nas, office] = ['nas', 'office'].map((name) =>
       cluster.addMachine(name, { behind: cluster.addRouter() }),
-    ) as [TestPeer, TestPeer]
+    ) as [SpawnedPeer, SpawnedPeer]
     await server.must('init')
     await server.start()
     const invitation = (await server.must('invite')).trim()
@@ -85,7 +85,7 @@ describe.skipIf(!canMakeMachines())('connections between machines', () => {
   it('let a peer join through the VPN of a host with 15 bridges', async () => {
     await using cluster = new MachineCluster()
     const [host, guest] = [cluster.addMachine('host'), cluster.addMachine('guest')]
-    const on = (peer: TestPeer, command: string): void => ip('-n', cluster.namespaceOf(peer), ...command.split(' '))
+    const on = (peer: SpawnedPeer, command: string): void => ip('-n', cluster.namespaceOf(peer), ...command.split(' '))
     for (let at = 0; at < 15; at += 1) {
       on(host, `link add br${at} up type bridge`)
       on(host, `link add veth${at} up master br${at} type veth peer name inner${at}`)
@@ -112,7 +112,7 @@ describe.skipIf(!canMakeMachines())('connections between machines', () => {
 
   it('come back without multicast DNS after the machines have swapped their addresses', async () => {
     await using cluster = await MachineCluster.of(3)
-    const rotate = async (peers: readonly TestPeer[]): Promise<void> => {
+    const rotate = async (peers: readonly SpawnedPeer[]): Promise<void> => {
       await Promise.all(cluster.peers.map((peer) => peer.stop()))
       const addresses = peers.map((peer) => cluster.addressOf(peer))
       for (const [at, peer] of peers.entries()) cluster.setAddress(peer, addresses.at(at - 1) ?? '')

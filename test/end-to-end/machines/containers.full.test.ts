@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { parse, parseAllDocuments } from 'yaml'
 
-import { bytesOf, cidOf, type TestPeer, until } from '../../support/processes/harness.ts'
+import { bytesOf, cidOf, type SpawnedPeer, until } from '../../support/processes/spawned-cluster.ts'
 import { canMakeMachines, MachineCluster } from './machines.ts'
 
 type Variables = Record<string, string>
@@ -33,13 +33,13 @@ const read = (name: string): string =>
 const newSecret = (): string => randomBytes(32).toString('hex')
 
 /** Kills the peer, and leaves what a new ext4 volume contains. */
-async function loseVolume(peer: TestPeer): Promise<void> {
+async function loseVolume(peer: SpawnedPeer): Promise<void> {
   await peer.kill()
   for (const name of readdirSync(peer.directory)) rmSync(join(peer.directory, name), { recursive: true })
   mkdirSync(join(peer.directory, 'lost+found'))
 }
 
-const logs = (peer: TestPeer, text: RegExp, from = 0): Promise<boolean> =>
+const logs = (peer: SpawnedPeer, text: RegExp, from = 0): Promise<boolean> =>
   until(`${peer.name} logs ${text.source}`, async () => text.test(peer.log.slice(from)))
 
 const [headless, , budget, statefulSet, guard] = parseAllDocuments(read('kubernetes.yaml')).map((each) => each.toJS())
@@ -47,7 +47,7 @@ const [container] = statefulSet.spec.template.spec.containers as [Container]
 
 /** The pods of the StatefulSet. `publish` writes their addresses into the DNS. */
 function createPods(cluster: MachineCluster, variables: Variables = {}) {
-  const addPod = (ordinal: number): TestPeer => cluster.addMachine(`${statefulSet.metadata.name}-${ordinal}`)
+  const addPod = (ordinal: number): SpawnedPeer => cluster.addMachine(`${statefulSet.metadata.name}-${ordinal}`)
   const pods = [addPod(0), addPod(1), addPod(2)] as const
   const publish = (): void =>
     cluster.setNames({
@@ -56,7 +56,7 @@ function createPods(cluster: MachineCluster, variables: Variables = {}) {
     })
 
   const secret = newSecret()
-  const start = (pod: TestPeer): Promise<void> => {
+  const start = (pod: SpawnedPeer): Promise<void> => {
     const env = { ...variables }
     for (const { name, value, valueFrom } of container.env) {
       const expanded = value?.replaceAll(/\$\((\w+)\)/gu, (_, other: string) => env[other] ?? '')
@@ -67,7 +67,7 @@ function createPods(cluster: MachineCluster, variables: Variables = {}) {
   return { pods, publish, start }
 }
 
-async function isGuardReady({ host }: TestPeer): Promise<boolean> {
+async function isGuardReady({ host }: SpawnedPeer): Promise<boolean> {
   const [, ...args] = guard.spec.template.spec.containers[0].readinessProbe.exec.command as string[]
   const [code] = await once(host.spawn(process.execPath, args, { stdio: 'ignore' }), 'exit')
   return code === 0
@@ -122,7 +122,7 @@ describe.runIf(canMakeMachines())('containers/', () => {
     const { pods, publish, start } = createPods(cluster)
     const [first, second, third] = pods
     /** From another machine, without a token. */
-    const probe = (pod: TestPeer): Promise<number[]> =>
+    const probe = (pod: SpawnedPeer): Promise<number[]> =>
       Promise.all(
         [container.livenessProbe, container.readinessProbe].map(async ({ httpGet }) => {
           const url = `http://${cluster.addressOf(pod)}:9094${httpGet.path}`
@@ -175,9 +175,9 @@ describe.runIf(canMakeMachines())('containers/', () => {
     const { services } = parse(read('compose.yaml'), { merge: true }) as { services: Record<string, Service> }
     await using cluster = new MachineCluster()
     const peers = Object.values(services).flatMap(({ hostname }) => (hostname ? cluster.addMachine(hostname) : []))
-    const [alice, bob, carol] = peers as [TestPeer, TestPeer, TestPeer]
+    const [alice, bob, carol] = peers as [SpawnedPeer, SpawnedPeer, SpawnedPeer]
     cluster.setNames(Object.fromEntries(peers.map((peer) => [peer.name, cluster.addressOf(peer)])))
-    const start = (peer: TestPeer, secret: string): Promise<void> => {
+    const start = (peer: SpawnedPeer, secret: string): Promise<void> => {
       const { command, environment } = Object.values(services).find(({ hostname }) => hostname === peer.name) as Service
       const values = JSON.stringify(environment).replace(/\$\{PINSET_SECRET[^}]*\}/u, secret)
       return peer.start(JSON.parse(values) as Variables, command.slice(1))

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
-import { type TestPeer, until } from '../../support/processes/harness.ts'
+import { type SpawnedPeer, until } from '../../support/processes/spawned-cluster.ts'
 import { Layout } from './layout.ts'
 import { canMakeMachines } from './machines.ts'
 import { nft } from './namespaces.ts'
@@ -18,7 +18,7 @@ describe.skipIf(!canMakeMachines())('two servers whose firewalls pass the connec
     for (const peer of cluster.peers) nft(cluster.namespaceOf(peer), `add rule inet faults arriving ${REFUSE_TUNNELS}`)
     await cluster.form()
     const problem = /the IPFS nodes of elm and oak cannot connect.* port 9096 of elm or TCP port 9096 of oak/u
-    const alerts = async (peer: TestPeer): Promise<unknown[]> =>
+    const alerts = async (peer: SpawnedPeer): Promise<unknown[]> =>
       (await (await peer.fetch('/health/alerts')).json()) as unknown[]
     expect(await alerts(oak)).toEqual([])
     writeFileSync(join(cluster.directoryOf(oak.name), 'letter.txt'), 'Dear all')

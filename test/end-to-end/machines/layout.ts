@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
 
 import { BINARY as KUBO } from '../../support/kubo/test-kubo.ts'
-import { pinset, type TestPeer, until } from '../../support/processes/harness.ts'
+import { pinset, type SpawnedPeer, until } from '../../support/processes/spawned-cluster.ts'
 import { MachineCluster } from './machines.ts'
 import { nft } from './namespaces.ts'
 
@@ -20,22 +20,22 @@ export interface AddedFile {
 }
 
 export class Layout extends MachineCluster {
-  readonly #settings = new Map<TestPeer, Record<string, string>>()
+  readonly #settings = new Map<SpawnedPeer, Record<string, string>>()
   /** By peer: the machine on which its Kubo runs. */
-  readonly #kubos = new Map<TestPeer, TestPeer>()
+  readonly #kubos = new Map<SpawnedPeer, SpawnedPeer>()
 
   /** Sets environment variables for each start of a peer. */
-  configure(peer: TestPeer, variables: Readonly<Record<string, string>>): void {
+  configure(peer: SpawnedPeer, variables: Readonly<Record<string, string>>): void {
     this.#settings.set(peer, { ...this.#settings.get(peer), ...variables })
   }
 
-  async start(peer: TestPeer): Promise<void> {
+  async start(peer: SpawnedPeer): Promise<void> {
     await peer.start(this.#settings.get(peer))
   }
 
   /** The first peer founds the cluster, and the others join with its invitation. */
   async form(): Promise<void> {
-    const [first, ...others] = this.peers as [TestPeer, ...TestPeer[]]
+    const [first, ...others] = this.peers as [SpawnedPeer, ...SpawnedPeer[]]
     await pinset(['init'], { host: first.host, program: first.program })
     await this.start(first)
     const input = await first.must('invite')
@@ -54,7 +54,7 @@ export class Layout extends MachineCluster {
    * @param options.isApart - the Kubo has its own machine, which only its peer can reach.
    */
   async startKubo(
-    peer: TestPeer,
+    peer: SpawnedPeer,
     options: { readonly isApart?: boolean; readonly filters?: string[] } = {},
   ): Promise<void> {
     const machine = options.isApart === true ? this.createPeer(`${peer.name}-kubo`) : peer
@@ -86,7 +86,7 @@ export class Layout extends MachineCluster {
   }
 
   /** Adds a file of four random blocks, and does not wait for copies. */
-  async addFile(peer: TestPeer, ...options: readonly string[]): Promise<AddedFile> {
+  async addFile(peer: SpawnedPeer, ...options: readonly string[]): Promise<AddedFile> {
     const blocks = Array.from({ length: 4 }, () => randomBytes(BLOCK_BYTES / 2).toString('hex'))
     writeFileSync(join(this.directoryOf(peer.name), 'file.txt'), blocks.join(''))
     const chunker = `--chunker=size-${BLOCK_BYTES}`
@@ -97,7 +97,7 @@ export class Layout extends MachineCluster {
   }
 
   /** Whether the file is in the peer's packs, or in its Kubo. Does not use the network. */
-  async has(peer: TestPeer, { cid, blocks }: AddedFile): Promise<boolean> {
+  async has(peer: SpawnedPeer, { cid, blocks }: AddedFile): Promise<boolean> {
     const kubo = this.#kubos.get(peer)
     if (kubo === undefined) {
       const packs = globSync(join(peer.directory, 'ipfs/blocks/**/*.car')).map((path) => readFileSync(path))
@@ -107,16 +107,16 @@ export class Layout extends MachineCluster {
     return (await (await kubo.host.fetch(url, { method: 'POST' })).text()) === blocks.join('')
   }
 
-  async copied(file: AddedFile, peers: readonly TestPeer[] = this.peers): Promise<void> {
+  async copied(file: AddedFile, peers: readonly SpawnedPeer[] = this.peers): Promise<void> {
     for (const peer of peers) await until(`${peer.name} has the file`, () => this.has(peer, file))
   }
 
   /** The open TCP connections of a machine, as `ss` lists them. */
-  connectionsOf(peer: TestPeer): string {
+  connectionsOf(peer: SpawnedPeer): string {
     return execFileSync('ss', ['--net', this.namespaceOf(peer), '--tcp', '--numeric'], { encoding: 'utf8' })
   }
 
-  async lead(peer: TestPeer): Promise<void> {
+  async lead(peer: SpawnedPeer): Promise<void> {
     await until(`${peer.name} leads`, async () => {
       if ((await this.leader()) === peer) return true
       await peer.fetch(`/cluster/leader?to=${peer.runFile.peerId}`, { method: 'POST' })

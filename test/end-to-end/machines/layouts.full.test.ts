@@ -5,20 +5,20 @@
 import { describe, expect, it } from 'vitest'
 
 import { hasKubo } from '../../support/kubo/test-kubo.ts'
-import { ipfsNodeOf, type TestPeer, until } from '../../support/processes/harness.ts'
+import { ipfsNodeOf, type SpawnedPeer, until } from '../../support/processes/spawned-cluster.ts'
 import { Layout } from './layout.ts'
 import { canMakeMachines } from './machines.ts'
 
 /** libp2p takes the IPv4 networks for documentation for private ones. No packet leaves the network of the test. */
 const PUBLIC_NETWORK = '11.77.0'
 
-function addServer(layout: Layout, name: string): TestPeer {
+function addServer(layout: Layout, name: string): SpawnedPeer {
   const peer = layout.addMachine(name)
   layout.firewall(peer, { open: [9096] })
   return peer
 }
 
-function addHome(layout: Layout, name: string): TestPeer {
+function addHome(layout: Layout, name: string): SpawnedPeer {
   return layout.addMachine(name, { behind: layout.addRouter() })
 }
 

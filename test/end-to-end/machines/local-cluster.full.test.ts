@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { describe, expect, it } from 'vitest'
 
-import { cidOf, pinset, until } from '../../support/processes/harness.ts'
+import { cidOf, pinset, until } from '../../support/processes/spawned-cluster.ts'
 import { canMakeMachines, MachineCluster } from './machines.ts'
 
 const SCRIPT = join(import.meta.dirname, '..', '..', '..', 'scripts', 'local-cluster.ts')

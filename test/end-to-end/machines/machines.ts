@@ -12,7 +12,7 @@ import { once } from 'node:events'
 import { chmodSync, chownSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-import { type Host, TestCluster, TestPeer } from '../../support/processes/harness.ts'
+import { type Host, SpawnedCluster, SpawnedPeer } from '../../support/processes/spawned-cluster.ts'
 import { checkAbility, hasTools, isRoot } from '../../support/tools.ts'
 import { addBridge, addNamespace, ip, nft, replaceAddress } from './namespaces.ts'
 import { Router } from './router.ts'
@@ -116,10 +116,10 @@ class Machine implements Host {
 }
 
 /** A cluster in which each peer has its own machine. `MachineCluster.of(3)` starts three. */
-export class MachineCluster extends TestCluster {
+export class MachineCluster extends SpawnedCluster {
   readonly #id = uniqueName()
   readonly #lan = `${this.#id}-lan`
-  readonly #machines = new Map<TestPeer, Machine>()
+  readonly #machines = new Map<SpawnedPeer, Machine>()
   readonly #routers: Router[] = []
   readonly #remover: ChildProcess
 
@@ -136,7 +136,7 @@ export class MachineCluster extends TestCluster {
   }
 
   /** Adds a machine with an empty home directory. The test creates the peer itself. */
-  addMachine(name: string, { behind }: { readonly behind?: Router } = {}): TestPeer {
+  addMachine(name: string, { behind }: { readonly behind?: Router } = {}): SpawnedPeer {
     const peer = this.createPeer(name, behind)
     this.peers.push(peer)
     return peer
@@ -155,7 +155,7 @@ export class MachineCluster extends TestCluster {
     return router
   }
 
-  protected override createPeer(name: string, router: Router | null = null): TestPeer {
+  protected override createPeer(name: string, router: Router | null = null): SpawnedPeer {
     const namespace = `${this.#id}-${name}`
     const home = this.directoryOf(name)
     mkdirSync(home)
@@ -164,23 +164,23 @@ export class MachineCluster extends TestCluster {
     addNamespace(namespace, { network: router?.namespace ?? this.#lan, port: `port${number}` })
     nft(namespace, 'add table inet faults; add chain inet faults arriving { type filter hook input priority 0; }')
     const machine = new Machine(name, { namespace, home, router })
-    const peer = new TestPeer(name, join(home, '.pinset'), machine)
+    const peer = new SpawnedPeer(name, join(home, '.pinset'), machine)
     this.#machines.set(peer, machine)
     this.setAddress(peer, `${router?.subnet ?? '10.77.0'}.${number}`)
     return peer
   }
 
   /** The network namespace of a machine. Its device is `eth0`. */
-  namespaceOf(peer: TestPeer): string {
+  namespaceOf(peer: SpawnedPeer): string {
     return this.#machine(peer).namespace
   }
 
-  addressOf(peer: TestPeer): string {
+  addressOf(peer: SpawnedPeer): string {
     return this.#machine(peer).address
   }
 
   /** @param address - IPv4 or IPv6. */
-  setAddress(peer: TestPeer, address: string): void {
+  setAddress(peer: SpawnedPeer, address: string): void {
     const machine = this.#machine(peer)
     replaceAddress(machine.namespace, address)
     if (machine.router !== null) {
@@ -204,7 +204,7 @@ export class MachineCluster extends TestCluster {
    *
    * @returns the multiaddr for `cluster.announce`.
    */
-  forwardPort(peer: TestPeer, port = 9096): string {
+  forwardPort(peer: SpawnedPeer, port = 9096): string {
     const { router, address } = this.#machine(peer)
     if (router === null) throw new Error(`${peer.name} is not behind a router`)
     router.forward(port, { address, port: 9096 })
@@ -212,32 +212,32 @@ export class MachineCluster extends TestCluster {
   }
 
   /** Drops new connections from other machines, except to these TCP ports, until `heal`. */
-  firewall(peer: TestPeer, { open }: { readonly open: readonly number[] }): void {
+  firewall(peer: SpawnedPeer, { open }: { readonly open: readonly number[] }): void {
     const except = open.length === 0 ? '' : `tcp dport != { ${open.join()} }`
     nft(this.namespaceOf(peer), `add rule inet faults arriving iifname eth0 tcp flags == syn ${except} drop`)
   }
 
   /** Pulls out the network cable, or plugs it in again. Connections stay open and silent. */
-  setCable(peer: TestPeer, state: 'in' | 'out'): void {
+  setCable(peer: SpawnedPeer, state: 'in' | 'out'): void {
     const port = [...this.#machines.keys()].indexOf(peer) + 1
     const network = this.#machine(peer).router?.namespace ?? this.#lan
     ip('-n', network, 'link', 'set', `port${port}`, state === 'in' ? 'up' : 'down')
   }
 
   /** Drops all packets in one direction, or a percentage of them, until `heal`. */
-  lose(packets: { readonly from: TestPeer; readonly to: TestPeer; readonly percent?: number }): void {
+  lose(packets: { readonly from: SpawnedPeer; readonly to: SpawnedPeer; readonly percent?: number }): void {
     const { from, to, percent } = packets
     const chance = percent === undefined ? '' : `numgen random mod 100 < ${percent}`
     nft(this.#machine(to).namespace, `add rule inet faults arriving ip saddr ${this.addressOf(from)} ${chance} drop`)
   }
 
   /** Refuses connections to a TCP port of the machine, until `heal`. */
-  closePort(peer: TestPeer, port: number): void {
+  closePort(peer: SpawnedPeer, port: number): void {
     nft(this.#machine(peer).namespace, `add rule inet faults arriving tcp dport ${port} reject with tcp reset`)
   }
 
   /** Drops all packets between a machine and the other machines. Programs on the machine can still reach each other. */
-  isolate(peer: TestPeer): void {
+  isolate(peer: SpawnedPeer): void {
     for (const other of this.#machines.keys()) {
       if (other === peer) continue
       this.lose({ from: peer, to: other })
@@ -246,7 +246,7 @@ export class MachineCluster extends TestCluster {
   }
 
   /** Gives the machine a route out of the network, and records from now on where it sends packets. */
-  watchDestinations(peer: TestPeer): void {
+  watchDestinations(peer: SpawnedPeer): void {
     const { namespace } = this.#machine(peer)
     ip('-n', namespace, 'route', 'add', 'default', 'via', '10.77.0.254')
     nft(namespace, 'add set inet faults destinations { type ipv4_addr; flags dynamic; }')
@@ -254,7 +254,7 @@ export class MachineCluster extends TestCluster {
     nft(namespace, 'add rule inet faults leaving oifname eth0 update @destinations { ip daddr }')
   }
 
-  destinationsOf(peer: TestPeer): readonly string[] {
+  destinationsOf(peer: SpawnedPeer): readonly string[] {
     return nft(this.namespaceOf(peer), 'list set inet faults destinations').match(/\d+(?:\.\d+){3}/g) ?? []
   }
 
@@ -266,7 +266,7 @@ export class MachineCluster extends TestCluster {
     }
   }
 
-  #machine(peer: TestPeer): Machine {
+  #machine(peer: SpawnedPeer): Machine {
     const machine = this.#machines.get(peer)
     if (machine === undefined) throw new Error(`${peer.name} is not on a machine of this network`)
     return machine

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 
-import { until } from '../../support/processes/harness.ts'
+import { until } from '../../support/processes/spawned-cluster.ts'
 import { canMakeMachines, MachineCluster } from './machines.ts'
 import {
   addPeersWithShortLog,

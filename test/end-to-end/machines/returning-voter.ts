@@ -3,7 +3,7 @@ import { randomBytes, randomUUID } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-import { inlineCidOf, type TestPeer, until } from '../../support/processes/harness.ts'
+import { inlineCidOf, type SpawnedPeer, until } from '../../support/processes/spawned-cluster.ts'
 import type { MachineCluster } from './machines.ts'
 import { limitUplink } from './slow-line.ts'
 
@@ -26,7 +26,7 @@ export function limitAllUplinks(cluster: MachineCluster, megabits: number): void
 }
 
 /** Pins a new CID, with so many bytes of metadata. */
-export async function pin(peer: TestPeer, bytes: number, signal: AbortSignal | null = null): Promise<void> {
+export async function pin(peer: SpawnedPeer, bytes: number, signal: AbortSignal | null = null): Promise<void> {
   const half = (): string => randomBytes(bytes / 4).toString('hex')
   const query = bytes === 0 ? '' : `?meta-a=${half()}&meta-b=${half()}`
   const response = await peer.fetch(`/pins/${inlineCidOf(randomUUID())}${query}`, { method: 'POST', signal })
@@ -40,9 +40,9 @@ export async function pin(peer: TestPeer, bytes: number, signal: AbortSignal | n
  */
 export async function leaveOneSurvivor(
   cluster: MachineCluster,
-  away: readonly TestPeer[],
+  away: readonly SpawnedPeer[],
   stateBytes: number,
-): Promise<TestPeer> {
+): Promise<SpawnedPeer> {
   for (const peer of away) await peer.stop()
   const running = cluster.peers.filter((peer) => !away.includes(peer))
   const writer = await cluster.leader(running)

@@ -3,7 +3,7 @@ import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 
-import { until } from '../../support/processes/harness.ts'
+import { until } from '../../support/processes/spawned-cluster.ts'
 import { ip } from './namespaces.ts'
 import type { Router } from './router.ts'
 

@@ -3,11 +3,11 @@ import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 
 import { expectAllHold, streamOfPins } from '../../support/processes/acknowledged-pins.ts'
-import { cidOf, pinset, type TestPeer, until } from '../../support/processes/harness.ts'
+import { cidOf, pinset, type SpawnedPeer, until } from '../../support/processes/spawned-cluster.ts'
 import { canMakeMachines, MachineCluster } from './machines.ts'
 
 /** Runs a command exactly as it is in the README. */
-async function run(peer: TestPeer, command: string): Promise<string> {
+async function run(peer: SpawnedPeer, command: string): Promise<string> {
   const { code, stdout, stderr } = await pinset(command.split(' ').slice(1), { host: peer.host })
   expect({ code, stderr }, command).toEqual({ code: 0, stderr: '' })
   return stdout.trim()
@@ -22,7 +22,7 @@ const WARN = 40
 /** Warnings that are correct on a very busy computer. */
 const BUSY = /There is no leader|does not answer|no answer from|waited too long/
 
-function warningsOf(peer: TestPeer): string[] {
+function warningsOf(peer: SpawnedPeer): string[] {
   const lines = peer.log.split('\n').filter((line) => line !== '')
   return lines.map((line) => JSON.parse(line) as JournalLine).flatMap(({ level, msg }) => (level >= WARN ? [msg] : []))
 }
@@ -67,7 +67,7 @@ describe.skipIf(!canMakeMachines())('three machines', () => {
   })
 
   it('all have the content that one of them adds, and each can return it', async () => {
-    const [first, ...others] = cluster.peers as [TestPeer, ...TestPeer[]]
+    const [first, ...others] = cluster.peers as [SpawnedPeer, ...SpawnedPeer[]]
     writeFileSync(join(cluster.directoryOf(first.name), 'letter.txt'), 'Dear all')
     const added = JSON.parse(await first.must('add', 'letter.txt', '--wait', '--json')) as { cid: string }
     for (const peer of others) expect(await peer.must('cat', added.cid)).toBe('Dear all')
@@ -87,7 +87,7 @@ describe.skipIf(!canMakeMachines())('three machines', () => {
   })
 
   it('lose no acknowledged pin while packets are lost in one direction', async () => {
-    const [a, b, c] = cluster.peers as [TestPeer, TestPeer, TestPeer]
+    const [a, b, c] = cluster.peers as [SpawnedPeer, SpawnedPeer, SpawnedPeer]
     const streams = [a, b].map((peer) => streamOfPins(peer, `one way ${peer.name}`))
     cluster.lose({ from: a, to: b, percent: 15 })
     cluster.lose({ from: b, to: c })
@@ -98,7 +98,7 @@ describe.skipIf(!canMakeMachines())('three machines', () => {
   })
 
   it('lose no acknowledged pin while a cable is pulled out and plugged in repeatedly', async () => {
-    const [a, b] = cluster.peers as [TestPeer, TestPeer]
+    const [a, b] = cluster.peers as [SpawnedPeer, SpawnedPeer]
     const streams = [a, b].map((peer) => streamOfPins(peer, `flapping ${peer.name}`))
     for (let round = 0; round < 3; round += 1) {
       cluster.setCable(a, 'out')
@@ -111,7 +111,7 @@ describe.skipIf(!canMakeMachines())('three machines', () => {
   })
 
   it('report which machine does not answer when one is switched off', async () => {
-    const [observer, off] = cluster.peers as [TestPeer, TestPeer]
+    const [observer, off] = cluster.peers as [SpawnedPeer, SpawnedPeer]
     const before = warningsOf(observer).length
     cluster.setCable(off, 'out')
     const said = await until('the log reports the machine', async () =>

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-import { type TestPeer, until } from '../../support/processes/harness.ts'
+import { type SpawnedPeer, until } from '../../support/processes/spawned-cluster.ts'
 import { Layout } from './layout.ts'
 import { useCubic } from './slow-line.ts'
 
@@ -35,7 +35,7 @@ export class UplinkLayout extends Layout {
   }
 
   /** Resolves when these peers have copies. */
-  async copy(cids: readonly string[], peers: readonly TestPeer[] = [this.server, this.office]): Promise<void> {
+  async copy(cids: readonly string[], peers: readonly SpawnedPeer[] = [this.server, this.office]): Promise<void> {
     const holders = [this.nas, ...peers].map(({ runFile }) => runFile.peerId)
     const query = `replication=${holders.length}&user-allocations=${holders.join()}`
     const pin = (cid: string): Promise<boolean> =>

@@ -8,13 +8,13 @@ import {
   blocksToCar,
   createAgent,
   createKeyHeader,
+  type InProcessCluster,
+  type InProcessPeer,
   lines,
   type RawRequest,
   type RawResponse,
   type Settings,
   startCluster,
-  type TestCluster,
-  type TestPeer,
   until,
 } from '../../support/peers/index.ts'
 import { BYTES, cidOf, CONTENTS, findContent } from './contents.ts'
@@ -57,17 +57,17 @@ export interface Listed extends RequestLine {
 }
 
 export class RealCluster implements AsyncDisposable {
-  peers: readonly TestPeer[]
+  peers: readonly InProcessPeer[]
   /** The peer that gets the requests. */
-  peer: TestPeer
+  peer: InProcessPeer
   /** The last result of `list`. */
   listed: readonly Listed[] = []
   /** Each function repeats a write that has succeeded with an `Idempotency-Key`. */
   keyedWrites: (() => Promise<RawResponse>)[] = []
-  readonly #cluster: TestCluster
+  readonly #cluster: InProcessCluster
   readonly #agent = createAgent()
 
-  private constructor(cluster: TestCluster) {
+  private constructor(cluster: InProcessCluster) {
     this.#cluster = cluster
     this.peers = cluster.peers
     this.peer = cluster.peers[0]

@@ -19,7 +19,7 @@ export async function cidText(text: string): Promise<string> {
   return (await cidOf(text)).toString()
 }
 
-/** The folder has the same CID as after `TestPeer.add`. Its own block is the last one. */
+/** The folder has the same CID as after `InProcessPeer.add`. Its own block is the last one. */
 export async function folderToCar(files: Files): Promise<{ cid: string; car: Uint8Array; blocks: Block[] }> {
   const entries = Object.entries(files).map(([path, content]) => ({
     path,

@@ -14,12 +14,12 @@ export {
 export { clearCluster, readPinset, trackViews } from './pinset.ts'
 export {
   AS_ADMIN,
+  type InProcessCluster,
   LOCAL_TOKEN,
   OTHER_PEER_IDS,
   type PeerOptions,
   startCluster,
   startPeer,
-  type TestCluster,
 } from './start.ts'
-export type { ApiName, Settings, TestPeer, UserName } from './test-peer.ts'
+export type { ApiName, InProcessPeer, Settings, UserName } from './in-process-peer.ts'
 export { until } from './until.ts'

@@ -1,5 +1,5 @@
 import { RangeReader } from '../../../packages/ipfs-connector/src/built-in/range-reader.ts'
-import type { TestPeer } from './test-peer.ts'
+import type { InProcessPeer } from './in-process-peer.ts'
 
 /** Counts the bytes that the peers of this process read from their packs. */
 export class PackReads implements Disposable {
@@ -16,7 +16,7 @@ export class PackReads implements Disposable {
     }
   }
 
-  bytesOf(...peers: readonly TestPeer[]): number {
+  bytesOf(...peers: readonly InProcessPeer[]): number {
     const own = [...this.#bytesByPath].filter(([path]) => peers.some(({ directory }) => path.startsWith(directory)))
     return own.reduce((sum, [, bytes]) => sum + bytes, 0)
   }

@@ -28,10 +28,10 @@ import { CopyStore } from '../../../packages/tracker/src/store/copy-store.ts'
 import { postponed } from '../../../packages/tracker/src/workers/jobs.ts'
 import { cidOf, type Files, folderToCar } from './content.ts'
 import { type RawResponse, send } from './http.ts'
+import type { InProcessPeer, Settings } from './in-process-peer.ts'
 import { hang, override } from './overrides.ts'
 import { clearCluster, readPinset, trackViews } from './pinset.ts'
 import { AS_ADMIN, LOCAL_TOKEN, startPeer } from './start.ts'
-import type { Settings, TestPeer } from './test-peer.ts'
 import { until } from './until.ts'
 
 /** Divides the peer ids into three ranges of about the same size. */
@@ -60,7 +60,7 @@ export async function shareCluster(size: 1 | 3 = 1, settings: Settings = {}): Pr
   })
 
   const first = stack.use(await startPeer(optionsAt(0)))
-  const peers: [TestPeer, ...TestPeer[]] = [first]
+  const peers: [InProcessPeer, ...InProcessPeer[]] = [first]
   while (peers.length < size) {
     const peer = stack.use(await startPeer({ ...optionsAt(peers.length), joins: first }))
     await first.cluster.changeMember(peer.peerId, { vote: 'off' })
@@ -76,7 +76,7 @@ export async function shareCluster(size: 1 | 3 = 1, settings: Settings = {}): Pr
 
 /** Requests go to the first peer. The functions are bound, so a test can pass them on. */
 export class SharedCluster {
-  readonly peers: readonly [TestPeer, ...TestPeer[]]
+  readonly peers: readonly [InProcessPeer, ...InProcessPeer[]]
   /** A cluster of one peer has only the first id. */
   readonly peerIds: readonly [PeerId, PeerId, PeerId]
   readonly cluster: Cluster
@@ -87,9 +87,9 @@ export class SharedCluster {
   readonly #real: Cluster
   readonly #tokens = new Map<string, string>()
   readonly #openViews: Set<object>
-  readonly #turnedOff: TestPeer[] = []
+  readonly #turnedOff: InProcessPeer[] = []
 
-  constructor(peers: readonly [TestPeer, ...TestPeer[]]) {
+  constructor(peers: readonly [InProcessPeer, ...InProcessPeer[]]) {
     this.peers = peers
     this.peerIds = peers.map(({ peerId }) => peerId) as [PeerId, PeerId, PeerId]
     this.cluster = peers[0].cluster
@@ -309,7 +309,7 @@ export class SharedCluster {
     await until(() => this.#openViews.size === 0).finally(() => this.#openViews.clear())
   }
 
-  get #running(): readonly TestPeer[] {
+  get #running(): readonly InProcessPeer[] {
     return this.peers.filter((peer) => !this.#turnedOff.includes(peer))
   }
 
@@ -344,7 +344,7 @@ function postponeRetries(cid: CID): void {
   })
 }
 
-async function storeOn({ node }: TestPeer, blocks: readonly Block[]): Promise<void> {
+async function storeOn({ node }: InProcessPeer, blocks: readonly Block[]): Promise<void> {
   using transfer = node.store.begin()
   for (const { cid, bytes } of blocks) await transfer.put(cid, bytes)
   await transfer.flush()

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 
-import { type Settings, TestPeer, type UserName } from './test-peer.ts'
+import { InProcessPeer, type Settings, type UserName } from './in-process-peer.ts'
 import { until } from './until.ts'
 
 const USERS: readonly (Omit<NewUser, 'expireAtMs'> & { readonly name: UserName })[] = [
@@ -47,27 +47,27 @@ export interface PeerOptions {
   readonly settings?: Settings
   readonly logger?: Logger
   /** A member of the cluster to join. Without it, the peer creates a new cluster. */
-  readonly joins?: TestPeer
+  readonly joins?: InProcessPeer
   /** The new cluster gets the state of this backup. It has the old users, so pass their `tokens` too. */
   readonly backup?: Uint8Array
   /** The tokens of existing users. With this option, no user is added. */
-  readonly tokens?: Partial<TestPeer['tokens']>
+  readonly tokens?: Partial<InProcessPeer['tokens']>
   /** The token of the administrator of this machine, instead of a random one. */
   readonly localToken?: string
   /** The peer is created again until this accepts its id. */
   readonly acceptsId?: (peerId: PeerId) => boolean
 }
 
-export interface TestCluster extends AsyncDisposable {
+export interface InProcessCluster extends AsyncDisposable {
   /** Their names are `p0`, `p1` and so on. */
-  readonly peers: readonly [TestPeer, ...TestPeer[]]
+  readonly peers: readonly [InProcessPeer, ...InProcessPeer[]]
   readonly stop: () => Promise<void>
 }
 
 /** Starts a peer with all its APIs, and with a user for each scope. */
-export async function startPeer(options: PeerOptions = {}): Promise<TestPeer> {
+export async function startPeer(options: PeerOptions = {}): Promise<InProcessPeer> {
   const { logger = silentLogger, joins, tokens = joins?.tokens } = options
-  const peer = new TestPeer(await mkdtemp(join(tmpdir(), 'pinset-')), logger)
+  const peer = new InProcessPeer(await mkdtemp(join(tmpdir(), 'pinset-')), logger)
 
   try {
     await createDirectory(peer, options)
@@ -88,12 +88,12 @@ export async function startPeer(options: PeerOptions = {}): Promise<TestPeer> {
 export async function startCluster(
   wanted: number | readonly Settings[],
   shared: Omit<PeerOptions, 'joins'> = {},
-): Promise<TestCluster> {
+): Promise<InProcessCluster> {
   const [size, own] = typeof wanted === 'number' ? [wanted, []] : [wanted.length, wanted]
   const optionsOf = (at: number): PeerOptions => ({ ...shared, settings: { ...shared.settings, ...own[at] } })
 
   await using stack = new AsyncDisposableStack()
-  const peers: [TestPeer, ...TestPeer[]] = [stack.use(await startPeer(optionsOf(0)))]
+  const peers: [InProcessPeer, ...InProcessPeer[]] = [stack.use(await startPeer(optionsOf(0)))]
   while (peers.length < size) {
     peers.push(stack.use(await startPeer({ ...optionsOf(peers.length), joins: peers[0] })))
   }
@@ -111,7 +111,7 @@ export async function startCluster(
   return { peers, stop, [Symbol.asyncDispose]: stop }
 }
 
-async function createDirectory({ directory, configure }: TestPeer, options: PeerOptions): Promise<void> {
+async function createDirectory({ directory, configure }: InProcessPeer, options: PeerOptions): Promise<void> {
   const { settings, joins, localToken, acceptsId = () => true } = options
   const name = options.name ?? `p${joins?.cluster.clusterStatus().members.length ?? 0}`
   const mode = await chooseMode(name, options)
@@ -132,8 +132,8 @@ async function chooseMode(name: string, { joins, backup }: PeerOptions): Promise
   return { kind: 'join', token }
 }
 
-async function addUsers({ cluster }: TestPeer): Promise<Partial<TestPeer['tokens']>> {
-  const tokens: Partial<TestPeer['tokens']> = {}
+async function addUsers({ cluster }: InProcessPeer): Promise<Partial<InProcessPeer['tokens']>> {
+  const tokens: Partial<InProcessPeer['tokens']> = {}
   for (const user of USERS) {
     tokens[user.name] = (await cluster.users.add({ ...user, expireAtMs: null })).token
   }

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'vitest'
 
-import { cidOf, type TestPeer } from './harness.ts'
+import { cidOf, type SpawnedPeer } from './spawned-cluster.ts'
 
 /** Between two writes. Without it, the writes would take most of the CPU time of a small machine. */
 const PAUSE_MS = 20
@@ -13,7 +13,7 @@ const PAUSE_MS = 20
  * @returns the acknowledged CIDs.
  */
 export function streamOfPins(
-  peer: TestPeer,
+  peer: SpawnedPeer,
   label: string,
 ): { readonly acknowledged: string[]; stop(): Promise<void> } {
   const acknowledged: string[] = []
@@ -40,7 +40,7 @@ export function streamOfPins(
   }
 }
 
-export async function expectAllHold(peers: readonly TestPeer[], cids: readonly string[]): Promise<void> {
+export async function expectAllHold(peers: readonly SpawnedPeer[], cids: readonly string[]): Promise<void> {
   for (const peer of peers) {
     const pins = await peer.pins()
     const missing = cids.filter((cid) => !pins.has(cid))

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'vitest'
 
-import { inlineCidOf, type TestPeer } from './harness.ts'
+import { inlineCidOf, type SpawnedPeer } from './spawned-cluster.ts'
 
 const MAX_PINS_PER_CLIENT = 200
 /** Before a write is repeated. */
@@ -28,7 +28,7 @@ export class ClientLoad implements AsyncDisposable {
    * @param peers - those that the clients know at present.
    * @param pauseMs - between two writes of a client.
    */
-  constructor(clients: number, peers: () => readonly TestPeer[], pauseMs = 10) {
+  constructor(clients: number, peers: () => readonly SpawnedPeer[], pauseMs = 10) {
     this.#clients = Array.from({ length: clients }, (_, client) => this.#run(client, peers, pauseMs))
   }
 
@@ -42,7 +42,7 @@ export class ClientLoad implements AsyncDisposable {
   }
 
   /** Each of these peers has all acknowledged pins, and none that was unpinned. */
-  async check(peers: readonly TestPeer[]): Promise<void> {
+  async check(peers: readonly SpawnedPeer[]): Promise<void> {
     expect(this.lost, 'acknowledged pins that were missing').toEqual([])
     for (const peer of peers) {
       const pins = await peer.pins()
@@ -51,7 +51,7 @@ export class ClientLoad implements AsyncDisposable {
     }
   }
 
-  async #run(client: number, peers: () => readonly TestPeer[], pauseMs: number): Promise<void> {
+  async #run(client: number, peers: () => readonly SpawnedPeer[], pauseMs: number): Promise<void> {
     const pinned: string[] = []
     for (let n = 0; !this.#going.signal.aborted; n += 1) {
       const cid = inlineCidOf(`client ${client}, pin ${n}`)
@@ -67,9 +67,14 @@ export class ClientLoad implements AsyncDisposable {
    * Asks one peer, and after a failure another one. As a load balancer does, it leaves out those that are still
    * starting.
    */
-  async #write(method: 'POST' | 'DELETE', cid: string, turn: number, peers: () => readonly TestPeer[]): Promise<void> {
+  async #write(
+    method: 'POST' | 'DELETE',
+    cid: string,
+    turn: number,
+    peers: () => readonly SpawnedPeer[],
+  ): Promise<void> {
     const problems: string[] = []
-    let first: TestPeer | undefined
+    let first: SpawnedPeer | undefined
     for (const attempt of [0, 1]) {
       if (attempt > 0) await sleep(RETRY_PAUSE_MS)
       const others = peers().filter((peer) => peer !== first)

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 
-import { PinsetCluster, TestPeer } from './harness.ts'
+import { PinsetCluster, SpawnedPeer } from './spawned-cluster.ts'
 
 /** Runs before the program of a peer. Moves its clock by the milliseconds in a file, also while it runs. */
 const MOVE_CLOCK = `
@@ -17,17 +17,17 @@ const MOVE_CLOCK = `
 
 /** Peers whose clocks can be wrong. */
 export class ClockCluster extends PinsetCluster {
-  setClock({ name }: TestPeer, errorMs: number): void {
+  setClock({ name }: SpawnedPeer, errorMs: number): void {
     writeFileSync(this.directoryOf(`${name}.clock`), String(errorMs))
   }
 
-  protected override createPeer(name: string): TestPeer {
+  protected override createPeer(name: string): SpawnedPeer {
     const { host } = super.createPeer(name)
     const more = {
       NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(MOVE_CLOCK)}`,
       CLOCK_ERROR: this.directoryOf(`${name}.clock`),
     }
-    return new TestPeer(name, this.directoryOf(name), {
+    return new SpawnedPeer(name, this.directoryOf(name), {
       ...host,
       spawn: (command, args, options) => spawn(command, args, { ...options, env: { ...options.env, ...more } }),
     })

@@ -1,10 +1,10 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-import type { TestPeer } from './harness.ts'
+import type { SpawnedPeer } from './spawned-cluster.ts'
 
 /** Changes one byte in the middle of the newest file of the Raft log. */
-export function flipByte({ directory }: TestPeer): void {
+export function flipByte({ directory }: SpawnedPeer): void {
   const log = join(directory, 'consensus', 'log')
   const files = readdirSync(log)
     .filter((name) => /\.(log|ldb)$/.test(name))

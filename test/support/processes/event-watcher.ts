@@ -5,7 +5,7 @@
 import { createClient, type PinsetClient } from '@pinset/client'
 import { type ClusterEvent, RevisionGoneError } from '@pinset/interface'
 
-import type { TestCluster } from './harness.ts'
+import type { SpawnedCluster } from './spawned-cluster.ts'
 
 const PAUSE_MS = 20
 
@@ -22,7 +22,7 @@ export class EventWatcher {
   /** How many peers one after the other did not know all changes any more. */
   #refusals = 0
 
-  async follow(cluster: TestCluster, signal: AbortSignal): Promise<void> {
+  async follow(cluster: SpawnedCluster, signal: AbortSignal): Promise<void> {
     for (let n = 0; !signal.aborted; n += 1) {
       try {
         const client = createClient({ url: cluster.peer(1 + (n % cluster.peers.length)).runFile.api })

@@ -7,13 +7,13 @@ import type { Browser, Locator, Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, beforeEach, expect } from 'vitest'
 
 import { complaintsOf, launchBrowser } from './browser.ts'
-import { TestCluster, type TestPeer } from './harness.ts'
 import { writeFiles } from './sample-files.ts'
+import { SpawnedCluster, type SpawnedPeer } from './spawned-cluster.ts'
 
 export const WAIT = { timeout: 30_000 }
 
-export let cluster: TestCluster
-export let peer: TestPeer
+export let cluster: SpawnedCluster
+export let peer: SpawnedPeer
 export let client: PinsetClient
 export let page: Page
 let browser: Browser
@@ -29,7 +29,7 @@ export const shows = (text: string | RegExp): Promise<void> => page.getByText(te
 /** Call this in a `describe`. Its hooks set `cluster`, `peer`, `client` and `page`. */
 export function useFilesPage(): void {
   beforeAll(async () => {
-    cluster = await TestCluster.of(2)
+    cluster = await SpawnedCluster.of(2)
     peer = cluster.peer(1)
     client = peer.client
     browser = await launchBrowser()

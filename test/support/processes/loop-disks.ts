@@ -13,7 +13,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 
 import { checkAbility, hasTools, isRoot } from '../tools.ts'
-import type { Host } from './harness.ts'
+import type { Host } from './spawned-cluster.ts'
 
 /** The image is sparse. With more than 1 GB of free space, a peer collects garbage only on request. */
 const FORMAT = 'mkfs.ext4 -q -F -b 4096 -N 8192 -J size=16 -E lazy_itable_init=1,lazy_journal_init=1 "$0" 1500M'

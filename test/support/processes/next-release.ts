@@ -54,7 +54,7 @@ const CODE_CHANGES: Readonly<Record<string, Change>> = {
  * Builds the program into a directory. Its package.json has the same version as this release.
  *
  * @param release - from 2. Release 1 is this code, and each later release has the next version of the formats.
- * @returns its path, as for `TestPeer.program`.
+ * @returns its path, as for `SpawnedPeer.program`.
  */
 export async function buildNextRelease(directory: string, release = 2): Promise<string> {
   const copy = join(directory, 'formats')

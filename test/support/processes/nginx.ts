@@ -6,7 +6,7 @@ import { type AddressInfo, connect, createServer } from 'node:net'
 import { userInfo } from 'node:os'
 import { pipeline } from 'node:stream'
 
-import { until } from './harness.ts'
+import { until } from './spawned-cluster.ts'
 
 /**
  * Starts an nginx that listens at a Unix socket, because it cannot choose a free port.

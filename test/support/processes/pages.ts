@@ -13,7 +13,7 @@ import { spawn } from 'node:child_process'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
-import { type Host, TestCluster, TestPeer } from './harness.ts'
+import { type Host, SpawnedCluster, SpawnedPeer } from './spawned-cluster.ts'
 
 export const REPOSITORY = join(import.meta.dirname, '..', '..', '..')
 
@@ -90,12 +90,12 @@ const FILES = {
 }
 
 /** Each machine has a home directory, and its peer is in `~/.pinset` there. */
-export class Machines extends TestCluster {
+export class Machines extends SpawnedCluster {
   readonly #typed = new Set<string>()
   #invitation = ''
 
   /** The peer on this machine. The first call makes the machine. */
-  machine(name: string): TestPeer {
+  machine(name: string): SpawnedPeer {
     const known = this.peers.find((peer) => peer.name === name)
     if (known !== undefined) return known
     const home = this.makeHome(name)
@@ -117,7 +117,7 @@ export class Machines extends TestCluster {
     return home
   }
 
-  protected override createPeer(name: string): TestPeer {
+  protected override createPeer(name: string): SpawnedPeer {
     const host: Host = {
       initArguments: [],
       // A page may have changed the port of the API.
@@ -125,7 +125,7 @@ export class Machines extends TestCluster {
         spawn(command, args, { ...options, env: { ...env, PINSET_API_LISTEN: '127.0.0.1:0' } }),
       fetch,
     }
-    return new TestPeer(name, join(this.directoryOf(name), '.pinset'), host)
+    return new SpawnedPeer(name, join(this.directoryOf(name), '.pinset'), host)
   }
 
   /**
@@ -145,7 +145,7 @@ export class Machines extends TestCluster {
   }
 
   /** `pinset up` must install no service on this computer, so the peer runs in the foreground. */
-  async #run(machine: TestPeer, text: string): Promise<void> {
+  async #run(machine: SpawnedPeer, text: string): Promise<void> {
     for (const commands of text.replace('INVITATION', this.#invitation).split(/^(pinset up\b.*)$/mu)) {
       if (commands.startsWith('pinset up')) {
         await machine.stop()
@@ -157,7 +157,7 @@ export class Machines extends TestCluster {
   }
 
   /** Runs commands in a terminal, answers a request with yes, and returns the output. */
-  protected shell(machine: TestPeer, commands: string): Promise<string> {
+  protected shell(machine: SpawnedPeer, commands: string): Promise<string> {
     const home = this.directoryOf(machine.name)
     const env = {
       PATH: `${join(home, 'bin')}:${process.env['PATH'] ?? ''}`,
@@ -186,7 +186,7 @@ export class Machines extends TestCluster {
   }
 
   /** The pages use the default ports. */
-  #withRealAddresses(machine: TestPeer, commands: string): string {
+  #withRealAddresses(machine: SpawnedPeer, commands: string): string {
     if (!/:909\d/u.test(commands)) return commands
     const peer = machine.pid === undefined ? this.machine('nas') : machine
     const { api, ipfsProxy = '', pinningService = '', gateway = '' } = peer.runFile

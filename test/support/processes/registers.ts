@@ -8,7 +8,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import type { OpenOperation, Recorder } from '../../simulation/linearizability/history.ts'
-import { cidOf, type TestCluster, type TestPeer } from './harness.ts'
+import { cidOf, type SpawnedCluster, type SpawnedPeer } from './spawned-cluster.ts'
 
 const MOST_OPERATIONS = 1500
 const MOST_UNKNOWN = 10
@@ -41,7 +41,7 @@ export class Register {
   }
 
   /** Give the CID name after name, through peer after peer, until told to stop. */
-  async write(cluster: TestCluster, signal: AbortSignal): Promise<void> {
+  async write(cluster: SpawnedCluster, signal: AbortSignal): Promise<void> {
     for (let n = 1; !signal.aborted; n += 1) {
       if (this.#operations >= MOST_OPERATIONS || this.#unknown >= MOST_UNKNOWN) this.#takeFresh()
       await this.#writeOne(cluster.peer(1 + (n % cluster.peers.length)), `value-${n}`)
@@ -50,7 +50,7 @@ export class Register {
     }
   }
 
-  async #writeOne(peer: TestPeer, name: string): Promise<void> {
+  async #writeOne(peer: SpawnedPeer, name: string): Promise<void> {
     const call = { kind: 'pin', content: name, mode: 'recursive', ifModifiedIndex: null } as const
     const operation = this.#recorder.begin(`writer ${this.#number}`, this.cid, call, peer.name)
     this.#operations += 1
@@ -79,7 +79,7 @@ export class Register {
    *
    * @returns whether there was a response.
    */
-  async read(peer: TestPeer, cid: string): Promise<boolean> {
+  async read(peer: SpawnedPeer, cid: string): Promise<boolean> {
     const operation = this.#recorder.begin(`reader ${this.#number}`, cid, { kind: 'read' }, peer.name)
     this.#operations += 1
     try {

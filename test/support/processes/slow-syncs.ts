@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 
-import { until } from './harness.ts'
+import { until } from './spawned-cluster.ts'
 
 /** Longer than any test. */
 export const HANGING_MS = 600_000

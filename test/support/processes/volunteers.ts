@@ -1,12 +1,12 @@
 /** Publishes a list of pins and follows it, for the tests and the benchmark. */
-import { type TestCluster, type TestPeer, until } from './harness.ts'
+import { type SpawnedCluster, type SpawnedPeer, until } from './spawned-cluster.ts'
 
 /**
  * Adds a public file of one raw block.
  *
  * @returns its CID.
  */
-export async function addText(peer: TestPeer, text: string, query = ''): Promise<string> {
+export async function addText(peer: SpawnedPeer, text: string, query = ''): Promise<string> {
   const body = new FormData()
   body.append('file', new Blob([text]))
   const options = new URLSearchParams({
@@ -21,17 +21,17 @@ export async function addText(peer: TestPeer, text: string, query = ''): Promise
 }
 
 /** @returns the IPNS key of the list. */
-export async function publishList(peer: TestPeer): Promise<string> {
+export async function publishList(peer: SpawnedPeer): Promise<string> {
   return /\/ipns\/(\w+)/u.exec(await peer.must('publish', '--pinset'))?.[1] ?? ''
 }
 
 /** Starts a peer that is a cluster of its own. Its follow has the name `maps`, and polls each second by default. */
 export async function startVolunteer(
-  owner: TestCluster,
-  source: TestPeer,
+  owner: SpawnedCluster,
+  source: SpawnedPeer,
   key: string,
   ...flags: string[]
-): Promise<TestPeer> {
+): Promise<SpawnedPeer> {
   const peer = await owner.add([])
   const url = `${source.runFile.gateway}/ipns/${key}`
   await until('the source has a record', async () => (await fetch(`${url}?format=ipns-record`)).ok)

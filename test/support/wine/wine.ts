@@ -5,7 +5,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { homedir, tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-import { type RunResult, TestPeer, until } from '../processes/harness.ts'
+import { type RunResult, SpawnedPeer, until } from '../processes/spawned-cluster.ts'
 import { checkAbility, checkTool, hasTools, isLinux } from '../tools.ts'
 
 /** Where `install.sh` puts the program. */
@@ -69,7 +69,7 @@ export class Wine implements AsyncDisposable {
 }
 
 /** A peer in C:\NAME. It ends with its Wine at the latest. */
-export class WindowsPeer extends TestPeer {
+export class WindowsPeer extends SpawnedPeer {
   /** The result of the last `pinset start`. */
   ended: Promise<RunResult> | undefined
   readonly #wine: Wine

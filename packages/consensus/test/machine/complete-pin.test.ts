@@ -5,7 +5,7 @@ import { type LoggedRequest, toLoggedRequest } from '../../src/codec/pin-codec.t
 import type { AllocationRequest } from '../../src/machine/complete-pin.ts'
 import { completePin, pinsToRead } from '../../src/machine/complete-pin.ts'
 import { recordOfRow } from '../../src/machine/pin-row.ts'
-import { requestOf } from '../support/test-cluster.ts'
+import { requestOf } from '../support/consensus-cluster.ts'
 
 const [alice, bob, carol] = ['alice', 'bob', 'carol'] as PeerId[] as [PeerId, PeerId, PeerId]
 const defaults = { replicationFactorMin: 0, replicationFactorMax: 0 }

@@ -1,13 +1,13 @@
 import { afterAll, describe, expect, it } from 'vitest'
 
-import { TestCluster } from '../../../consensus/test/support/test-cluster.ts'
+import { ConsensusCluster } from '../../../consensus/test/support/consensus-cluster.ts'
 import { FOLLOW_EXTENSION, FOLLOWS } from './follow-table.ts'
 
 const SOURCE = { source: '/ipns/example.org', token: '', origins: [], isPublicList: false }
 const OPTIONS = { everyMs: 1_000, keep: 1, keepRemovedMs: 0, maxBytes: 0, maxPins: 0 }
 
 describe('a follow', async () => {
-  const cluster = await TestCluster.start(1, { extensions: [FOLLOW_EXTENSION] })
+  const cluster = await ConsensusCluster.start(1, { extensions: [FOLLOW_EXTENSION] })
   afterAll(() => cluster.stop())
   const { consensus } = await cluster.leader()
 

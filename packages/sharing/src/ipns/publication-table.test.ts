@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest'
 
-import { TestCluster } from '../../../consensus/test/support/test-cluster.ts'
+import { ConsensusCluster } from '../../../consensus/test/support/consensus-cluster.ts'
 import { PUBLICATION_EXTENSION, PUBLICATIONS } from './publication-table.ts'
 
 describe('a publication', () => {
   it('keeps its record against a late signer, and when it is added again', async ({ onTestFinished }) => {
-    const cluster = await TestCluster.start(1, { extensions: [PUBLICATION_EXTENSION] })
+    const cluster = await ConsensusCluster.start(1, { extensions: [PUBLICATION_EXTENSION] })
     onTestFinished(() => cluster.stop())
     const { consensus } = await cluster.leader()
     const add = {

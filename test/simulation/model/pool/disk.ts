@@ -4,7 +4,7 @@ import { statSync } from 'node:fs'
 import { join } from 'node:path'
 
 import { blocksOfPack, packFiles } from '../../../support/pack-files.ts'
-import type { TestPeer } from '../../../support/peers/index.ts'
+import type { InProcessPeer } from '../../../support/peers/index.ts'
 import { hashOf } from './folders.ts'
 import { type Blocks, type Store, sum } from './model.ts'
 
@@ -16,14 +16,14 @@ interface Pack {
 
 export class Disk implements Store {
   readonly name: string
-  readonly peer: TestPeer
+  readonly peer: InProcessPeer
   readonly limitBytes: number
   /** The result of the last `read`. */
   blocks: Blocks = new Map()
   #packs = new Map<string, Pack>()
   #isWritable = true
 
-  constructor(name: string, peer: TestPeer, limitBytes: number) {
+  constructor(name: string, peer: InProcessPeer, limitBytes: number) {
     this.name = name
     this.peer = peer
     this.limitBytes = limitBytes

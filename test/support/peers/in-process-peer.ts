@@ -30,7 +30,7 @@ export type ApiName = 'api' | 'ipfsProxy' | 'pinningService'
 export type Settings = Readonly<Record<string, unknown>>
 
 /** A real peer in this process. Its functions are bound, so a test can pass them on. */
-export class TestPeer implements AsyncDisposable {
+export class InProcessPeer implements AsyncDisposable {
   /** The data directory. */
   readonly directory: string
   readonly tokens = {} as Record<UserName, string>
@@ -132,7 +132,7 @@ export class TestPeer implements AsyncDisposable {
    *
    * @throws {Error} when the command fails.
    */
-  readonly must = async (...[argv, options]: Parameters<TestPeer['run']>): Promise<string> => {
+  readonly must = async (...[argv, options]: Parameters<InProcessPeer['run']>): Promise<string> => {
     const { code, stdout, stderr } = await this.run(argv, options)
     if (code !== 0) throw new Error(`pinset ${argv.join(' ')}: ${stderr}`)
     return stdout

@@ -2,7 +2,7 @@
  * Real peers for end-to-end tests. Each has its own process and data directory. The tests control them with the command
  * line and HTTP, like an operator.
  *
- * A harness owns its directory and its processes. `await using` removes both.
+ * A cluster owns its directory and its processes. `await using` removes both.
  */
 import { createClient, type PinsetClient } from '@pinset/client'
 import type { PinMode } from '@pinset/interface'
@@ -124,7 +124,7 @@ export async function until<Value>(
   }
 }
 
-export class TestPeer {
+export class SpawnedPeer {
   readonly name: string
   readonly directory: string
   readonly host: Host
@@ -221,7 +221,7 @@ export class TestPeer {
     readonly gateway?: string
     readonly addresses: readonly string[]
   } {
-    return JSON.parse(readFileSync(join(this.directory, 'run.json'), 'utf8')) as TestPeer['runFile']
+    return JSON.parse(readFileSync(join(this.directory, 'run.json'), 'utf8')) as SpawnedPeer['runFile']
   }
 
   /** The token of the owner of the data directory. */
@@ -279,14 +279,14 @@ export class TestPeer {
   }
 }
 
-export class TestCluster implements AsyncDisposable {
+export class SpawnedCluster implements AsyncDisposable {
   readonly directory = mkdtempSync(join(tmpdir(), 'pinset-e2e-'))
-  readonly peers: TestPeer[] = []
+  readonly peers: SpawnedPeer[] = []
   /** The release of Pinset that new peers use. */
   program = PINSET
 
   /** Starts a cluster and waits until all peers are voters. */
-  static async of<Cluster extends TestCluster>(this: new () => Cluster, count: number): Promise<Cluster> {
+  static async of<Cluster extends SpawnedCluster>(this: new () => Cluster, count: number): Promise<Cluster> {
     const cluster = new this()
     try {
       const first = await cluster.add()
@@ -305,18 +305,18 @@ export class TestCluster implements AsyncDisposable {
     return join(this.directory, name)
   }
 
-  peer(n: number): TestPeer {
+  peer(n: number): SpawnedPeer {
     const peer = this.peers[n - 1]
     if (peer === undefined) throw new Error(`there is no peer ${n}`)
     return peer
   }
 
-  protected createPeer(name: string): TestPeer {
-    return new TestPeer(name, this.directoryOf(name))
+  protected createPeer(name: string): SpawnedPeer {
+    return new SpawnedPeer(name, this.directoryOf(name))
   }
 
   /** Creates and starts a peer. Every peer except the first joins with an invitation of the first peer. */
-  async add(extra?: readonly string[], beforeStart: (peer: TestPeer) => void = () => {}): Promise<TestPeer> {
+  async add(extra?: readonly string[], beforeStart: (peer: SpawnedPeer) => void = () => {}): Promise<SpawnedPeer> {
     const name = `peer-${this.peers.length + 1}`
     const peer = this.createPeer(name)
     peer.program = this.program
@@ -330,7 +330,7 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** Resolves when each of these peers reports exactly this number of voters, and a leader. */
-  async allVoters(count: number, peers: readonly TestPeer[] = this.peers): Promise<void> {
+  async allVoters(count: number, peers: readonly SpawnedPeer[] = this.peers): Promise<void> {
     for (const peer of peers) {
       await until(`${peer.name} sees ${count} voters and a leader`, async () => {
         const { leader, members } = await peer.cluster()
@@ -340,7 +340,7 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** Waits until these peers agree on a leader. */
-  async leader(peers: readonly TestPeer[] = this.peers): Promise<TestPeer> {
+  async leader(peers: readonly SpawnedPeer[] = this.peers): Promise<SpawnedPeer> {
     return until('one leader', async () => {
       const statuses = await Promise.all(peers.map((peer) => peer.cluster()))
       const leader = statuses[0]?.leader
@@ -351,7 +351,7 @@ export class TestCluster implements AsyncDisposable {
     })
   }
 
-  async follower(peers: readonly TestPeer[] = this.peers): Promise<TestPeer> {
+  async follower(peers: readonly SpawnedPeer[] = this.peers): Promise<SpawnedPeer> {
     const leader = await this.leader(peers)
     const follower = peers.find((peer) => peer !== leader)
     if (follower === undefined) throw new Error('there is no follower')
@@ -359,7 +359,7 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** Resolves when these peers have applied the same log and have the same state. */
-  async agree(peers: readonly TestPeer[] = this.peers): Promise<ClusterJson> {
+  async agree(peers: readonly SpawnedPeer[] = this.peers): Promise<ClusterJson> {
     return until('equal heads and digests', async () => {
       const statuses = await Promise.all(peers.map((peer) => peer.cluster()))
       const [first, ...others] = statuses
@@ -382,10 +382,10 @@ export class TestCluster implements AsyncDisposable {
 }
 
 /** Peers without an IPFS node, for tests in which nobody reads content. They need about half the CPU time. */
-export class PinsetCluster extends TestCluster {
-  protected override createPeer(name: string): TestPeer {
+export class PinsetCluster extends SpawnedCluster {
+  protected override createPeer(name: string): SpawnedPeer {
     const initArguments = [...thisMachine.initArguments, '--ipfs', 'http://127.0.0.1:1']
-    return new TestPeer(name, this.directoryOf(name), { ...thisMachine, initArguments })
+    return new SpawnedPeer(name, this.directoryOf(name), { ...thisMachine, initArguments })
   }
 }
 
@@ -419,7 +419,7 @@ export function bytesOf(seed: string, length: number): Uint8Array {
  * sockets need no closing.
  */
 export async function connectIpfsNode(
-  peer: TestPeer,
+  peer: SpawnedPeer,
   api = join(peer.directory, 'ipfs', 'api'),
 ): Promise<BuiltInConnector> {
   const { clusterId } = await peer.cluster()
@@ -427,7 +427,7 @@ export async function connectIpfsNode(
 }
 
 /** Connects the built-in IPFS node of a peer to an outsider. */
-export async function connectNodeTo(peer: TestPeer, address: string): Promise<void> {
+export async function connectNodeTo(peer: SpawnedPeer, address: string): Promise<void> {
   const node = await connectIpfsNode(peer)
   await until('the nodes are connected', async () => {
     await node.askOrigins([{ cid: CID.parse('bafkqaaa'), origins: [address] }])
@@ -437,14 +437,14 @@ export async function connectNodeTo(peer: TestPeer, address: string): Promise<vo
 }
 
 /** How the built-in IPFS node of a peer has pinned this CID. */
-export async function findNodePin(peer: TestPeer, cid: string): Promise<PinMode | undefined> {
+export async function findNodePin(peer: SpawnedPeer, cid: string): Promise<PinMode | undefined> {
   const node = await connectIpfsNode(peer)
   const [pin] = await node.findPins([CID.parse(cid)])
   await node.stop()
   return pin?.mode
 }
 
-export function login({ token }: TestPeer): Record<string, string> {
+export function login({ token }: SpawnedPeer): Record<string, string> {
   return { authorization: `Bearer ${token}` }
 }
 
@@ -453,7 +453,7 @@ export function login({ token }: TestPeer): Record<string, string> {
  *
  * @param call - such as `cat?arg=CID`.
  */
-export async function callProxy(peer: TestPeer, call: string): Promise<string> {
+export async function callProxy(peer: SpawnedPeer, call: string): Promise<string> {
   const response = await fetch(`${peer.runFile.ipfsProxy}/api/v0/${call}`, { method: 'POST', headers: login(peer) })
   const body = await response.text()
   if (!response.ok) throw new Error(`${call}: ${body}`)
@@ -461,6 +461,6 @@ export async function callProxy(peer: TestPeer, call: string): Promise<string> {
 }
 
 /** The process of the IPFS node: the only child of the peer's process. NaN if the node is restarting. */
-export function ipfsNodeOf(peer: TestPeer): number {
+export function ipfsNodeOf(peer: SpawnedPeer): number {
   return childrenOf(peer.runFile.pid)[0] ?? Number.NaN
 }

@@ -48,7 +48,7 @@ export interface Running {
   readonly storage: Storage
 }
 
-export interface TestPeerOptions {
+export interface ConsensusPeerOptions {
   readonly name?: string
   readonly limits?: Partial<ReplicaLimits>
   readonly join?: JoinInit | null
@@ -56,15 +56,15 @@ export interface TestPeerOptions {
   readonly extensions?: readonly Extension[]
 }
 
-export class TestPeer {
+export class ConsensusPeer {
   readonly peerId: PeerId
   readonly disk = new MemoryDisk()
-  readonly #cluster: TestCluster
+  readonly #cluster: ConsensusCluster
   #crashes = 0
   running: Running | null = null
-  options: TestPeerOptions
+  options: ConsensusPeerOptions
 
-  constructor(cluster: TestCluster, peerId: PeerId, options: TestPeerOptions) {
+  constructor(cluster: ConsensusCluster, peerId: PeerId, options: ConsensusPeerOptions) {
     this.#cluster = cluster
     this.peerId = peerId
     this.options = options
@@ -173,9 +173,9 @@ export class TestPeer {
   }
 }
 
-export class TestCluster {
+export class ConsensusCluster {
   readonly network = new MemoryTransports()
-  readonly peers: TestPeer[] = []
+  readonly peers: ConsensusPeer[] = []
   readonly electionTimeoutMs: number
   readonly logger: Logger
 
@@ -185,17 +185,20 @@ export class TestCluster {
   }
 
   /** A new peer, not started. */
-  async add(options: TestPeerOptions & { readonly founds?: boolean } = {}): Promise<TestPeer> {
+  async add(options: ConsensusPeerOptions & { readonly founds?: boolean } = {}): Promise<ConsensusPeer> {
     const number = this.peers.length + 1
-    const peer = new TestPeer(this, `12D3KooWpeer${number}` as PeerId, options)
+    const peer = new ConsensusPeer(this, `12D3KooWpeer${number}` as PeerId, options)
     await peer.create(`storage-${number}-${Math.random().toString(36).slice(2)}`, options.founds === true)
     this.peers.push(peer)
     return peer
   }
 
   /** A cluster of this many voters, all started and in agreement. */
-  static async start(size: number, options: TestPeerOptions & { readonly logger?: Logger } = {}): Promise<TestCluster> {
-    const cluster = new TestCluster(150, options.logger)
+  static async start(
+    size: number,
+    options: ConsensusPeerOptions & { readonly logger?: Logger } = {},
+  ): Promise<ConsensusCluster> {
+    const cluster = new ConsensusCluster(150, options.logger)
     const first = await cluster.add({ ...options, founds: true })
     await first.start()
     for (let number = 2; number <= size; number += 1) {
@@ -215,18 +218,18 @@ export class TestCluster {
     return cluster
   }
 
-  get running(): readonly TestPeer[] {
+  get running(): readonly ConsensusPeer[] {
     return this.peers.filter((peer) => peer.running !== null)
   }
 
-  async leader(): Promise<TestPeer> {
+  async leader(): Promise<ConsensusPeer> {
     return await until(
       () => this.running.find((peer) => peer.status.role === 'leader'),
       () => this.describe(),
     )
   }
 
-  async follower(): Promise<TestPeer> {
+  async follower(): Promise<ConsensusPeer> {
     const leader = await this.leader()
     return await until(
       () => this.running.find((peer) => peer !== leader && peer.status.leader === leader.peerId),
