@@ -3,9 +3,9 @@ import type { CID } from 'multiformats/cid'
 import type { GetBlock } from './block-stream.ts'
 import { carHeader, carSection } from './car.ts'
 import { CidSet } from './cid-set.ts'
-import { DagWalk } from './dag-walk.ts'
 import { readRootList } from './known-blocks/root-list.ts'
 import { blockLinks } from './links.ts'
+import { DagWalk } from './walks/dag-walk.ts'
 
 /**
  * Yields a CAR file of any DAG, without limits. Each block comes once, after a block that links to it, depth first, in

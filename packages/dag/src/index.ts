@@ -14,7 +14,9 @@ export {
   sumDeclaredBytes,
   sumStoredBytes,
 } from './dag-space.ts'
-export { DagLimitError, DagWalk } from './dag-walk.ts'
+export { DagFrontier } from './walks/dag-frontier.ts'
+export { DagLimitError, DagWalk } from './walks/dag-walk.ts'
+export { visitDag } from './walks/visit-dag.ts'
 export { DenyRows, listHashKinds } from './denylist/deny-rows.ts'
 export { batchDenyRules, type DenyRule, findNewDenyRules, parseDenyRule, splitDenyLine } from './denylist/rules.ts'
 export { dagCbor } from './codecs/ipld-codecs.ts'

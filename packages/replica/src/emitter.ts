@@ -1,8 +1,9 @@
 /** Typed events. Listeners are called synchronously; an error of one listener does not reach the others. */
 import type { Emitter } from '@pinset/interface'
+import { Listeners } from '@pinset/resources'
 
 export class SyncEmitter<Events> implements Emitter<Events> {
-  readonly #listeners = new Map<keyof Events, Set<(event: never) => void>>()
+  readonly #listeners = new Map<keyof Events, Listeners<[event: unknown]>>()
   readonly #onError: (err: unknown) => void
 
   constructor(onError: (err: unknown) => void) {
@@ -10,24 +11,19 @@ export class SyncEmitter<Events> implements Emitter<Events> {
   }
 
   on<Name extends keyof Events>(name: Name, listener: (event: Events[Name]) => void): () => void {
-    const listeners = this.#listeners.get(name) ?? new Set()
+    const listeners = this.#listeners.get(name) ?? new Listeners()
     this.#listeners.set(name, listeners)
-    // The same listener may be registered twice, so each registration needs a function of its own.
-    const own = (event: Events[Name]): void => listener(event)
-    listeners.add(own)
-    return () => {
-      listeners.delete(own)
-    }
-  }
-
-  emit<Name extends keyof Events>(name: Name, event: Events[Name]): void {
-    for (const listener of Array.from(this.#listeners.get(name) ?? [])) {
+    return listeners.add((event) => {
       try {
-        ;(listener as (event: Events[Name]) => void)(event)
+        listener(event as Events[Name])
       } catch (err) {
         this.#onError(err)
       }
-    }
+    })
+  }
+
+  emit<Name extends keyof Events>(name: Name, event: Events[Name]): void {
+    this.#listeners.get(name)?.emit(event)
   }
 
   hasListeners(name: keyof Events): boolean {

@@ -1,8 +1,8 @@
 /** Runs leader tasks on the leader only: work that exactly one peer has to do. */
 import { type LeaderTask, type Logger, toError } from '@pinset/interface'
+import { delay } from '@pinset/resources'
 
 import type { Clock } from './ports.ts'
-import { delay } from './waiting.ts'
 
 const NOT_LEADING = new Error('this peer does not lead any more')
 

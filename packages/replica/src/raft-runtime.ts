@@ -37,6 +37,7 @@ import {
   type SoftState,
   STALLED_AFTER,
 } from '@pinset/raft'
+import { Conditions } from '@pinset/resources'
 
 import { EntryCodec } from './codec/entry-codec.ts'
 import { membershipOf, toRaftMembership } from './codec/membership-codec.ts'
@@ -55,7 +56,6 @@ import type { StateMachine } from './state-machine.ts'
 import type { Position } from './state/applied-state.ts'
 import { type AppliedEntry, checkMachine, checkStateVersion, StateMachineError } from './state/apply-entry.ts'
 import { clusterStatus, describeQuorum } from './status.ts'
-import { Conditions } from './waiting.ts'
 
 /**
  * A member counts as stalled if it confirms no message in ten election timeouts. With this size, an uplink of 1 Mbit/s

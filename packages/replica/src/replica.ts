@@ -24,6 +24,7 @@ import {
   toError,
   type Written,
 } from '@pinset/interface'
+import { Listeners } from '@pinset/resources'
 import { hash } from 'node:crypto'
 
 import type { PendingCommand } from './codec/entry-codec.ts'
@@ -111,7 +112,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   readonly #online = Promise.withResolvers<void>()
   /** Each function stops a background loop. */
   readonly #loops: (() => Promise<void>)[] = []
-  readonly #tickListeners = new Set<() => void>()
+  readonly #tickListeners = new Listeners()
   #replacing: Promise<void> | null = null
   #stopped: Promise<void> | null = null
   #endService: () => void = () => {}
@@ -420,8 +421,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
    * @returns a function that ends the calls.
    */
   onTick(listener: () => void): () => void {
-    this.#tickListeners.add(listener)
-    return () => this.#tickListeners.delete(listener)
+    return this.#tickListeners.add(listener)
   }
 
   /** The state of the Raft core as text, for debugging. */
@@ -532,7 +532,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     const { clock, timing } = this.#runtime
     this.#requests.tick()
     this.#reader.tick()
-    for (const listener of this.#tickListeners) listener()
+    this.#tickListeners.emit()
 
     const nowMs = clock.nowMs()
     if (nowMs >= this.#nextCheckMs) {

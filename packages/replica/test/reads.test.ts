@@ -1,8 +1,8 @@
 import { OverloadedError, type StateSnapshot, StoppedError } from '@pinset/interface'
+import { Conditions } from '@pinset/resources'
 import { describe, expect, it } from 'vitest'
 
 import { Reader } from '../src/reads.ts'
-import { Conditions } from '../src/waiting.ts'
 import { MemoryStateStore } from './fakes/memory-state-store.ts'
 import { partOfRuntime } from './support/part-of-runtime.ts'
 import { VirtualClock } from './support/virtual-clock.ts'

@@ -1,6 +1,8 @@
 /** The one type of background work: rounds with pauses between them. */
 import { addAbortListener } from 'node:events'
 
+import { type Clock, SYSTEM_CLOCK } from './waiting/clock.ts'
+
 /**
  * One round of a worker. Only one round runs at a time.
  *
@@ -21,7 +23,7 @@ export interface WorkerInit {
   /** Called at the start, to listen to the events that wake the worker. `stop` calls the functions that it returns. */
   readonly subscribe?: () => readonly (() => void)[]
   /** The simulator has its own clock. */
-  readonly clock?: typeof SYSTEM_CLOCK
+  readonly clock?: Clock
   /**
    * The pause before the first round.
    *
@@ -53,15 +55,6 @@ export interface WorkerInit {
 const MAX_SHARE_PAUSE_MS = 500
 /** The longest delay of a timer. */
 const MAX_PAUSE_MS = 2 ** 31 - 1
-
-/** Tests replace its timers to let time pass. */
-export const SYSTEM_CLOCK = {
-  nowMs: (): number => performance.now(),
-  setTimer(delayMs: number, callback: () => void): () => void {
-    const timer = setTimeout(callback, delayMs).unref()
-    return () => clearTimeout(timer)
-  },
-}
 
 /** Runs rounds from `start` until `stop`. Its timers do not keep the process alive. */
 export class Worker {

@@ -1,6 +1,6 @@
 /** Lets the worker of a feature sleep while the cluster does not use this feature. */
 import type { Consensus } from '@pinset/interface'
-import { raceSignal } from 'race-signal'
+import { Conditions } from '@pinset/resources'
 
 /**
  * Resolves when `isUsed` is true.
@@ -15,13 +15,11 @@ export async function untilUsed(
 ): Promise<void> {
   if (isUsed()) return
 
-  const used = Promise.withResolvers<void>()
-  const check = (): void => {
-    if (isUsed()) used.resolve()
-  }
+  const conditions = new Conditions()
+  const check = (): void => conditions.check()
   const ends = [events.on('entries:apply', check), events.on('snapshot:install', check)]
   try {
-    await raceSignal(used.promise, signal)
+    await conditions.until(isUsed, { signal })
   } finally {
     for (const end of ends) end()
   }

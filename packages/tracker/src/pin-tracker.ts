@@ -283,11 +283,7 @@ export class PinTracker implements Startable {
    * @returns a function that ends this.
    */
   onNoSpace(listener: (pin: Pin) => void): () => void {
-    const { attempts } = this.#parts
-    attempts.onNoSpace = listener
-    return () => {
-      attempts.onNoSpace = undefined
-    }
+    return this.#parts.attempts.noSpaceListeners.add(listener)
   }
 
   /** The numbers of damaged and missing copies. */

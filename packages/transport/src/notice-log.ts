@@ -1,11 +1,12 @@
 /** Logs each problem with a peer once. Refusals and failed dials repeat several times a second. */
 import type { LogFields, Logger } from '@pinset/interface'
+import { LRUCache } from 'lru-cache'
 
 const MAX_NOTICES = 1_000
 
 export class NoticeLog {
   readonly #logger: Logger
-  readonly #said = new Set<string>()
+  readonly #said = new LRUCache<string, true>({ max: MAX_NOTICES })
 
   constructor(logger: Logger) {
     this.#logger = logger
@@ -15,8 +16,7 @@ export class NoticeLog {
   warn(peer: string, topic: string, message: string, fields: LogFields = {}): void {
     const key = `${peer} ${topic}`
     if (this.#said.has(key)) return
-    if (this.#said.size >= MAX_NOTICES) this.#said.clear()
-    this.#said.add(key)
+    this.#said.set(key, true)
     this.#logger.warn(message, { peer, ...fields })
   }
 
@@ -27,7 +27,7 @@ export class NoticeLog {
    */
   forget(peer: string): readonly string[] {
     const prefix = `${peer} `
-    const said = [...this.#said].filter((key) => key.startsWith(prefix))
+    const said = [...this.#said.rkeys()].filter((key) => key.startsWith(prefix))
     for (const key of said) this.#said.delete(key)
     return said.map((key) => key.slice(prefix.length))
   }

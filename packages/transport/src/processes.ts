@@ -10,6 +10,7 @@
  * 3. A process that was refused or succeeded by a process with the same database stays refused.
  */
 import { type Advise, explain, messageOf, NotAdmittedError, type PeerId } from '@pinset/interface'
+import { LRUCache } from 'lru-cache'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import type { Hello } from './codec/hello-codec.ts'
@@ -48,7 +49,7 @@ interface ProcessesInit {
 export class Processes {
   readonly #context: TransportContext
   readonly #init: ProcessesInit
-  readonly #peers = new Map<PeerId, Known>()
+  readonly #peers = new LRUCache<PeerId, Known>({ max: MAX_PEERS })
   readonly #processIds = new WeakMap<Connection, string>()
   /** Why a connection is not used; null if it is. The only connection of a peer needs no verdict. */
   readonly #verdicts = new WeakMap<Connection, Promise<string | null>>()
@@ -106,8 +107,6 @@ export class Processes {
     const former = known.active
     known.active = identity
     outdate(known, former)
-
-    if (this.#peers.size >= MAX_PEERS) this.#peers.clear()
     this.#peers.set(peer, known)
   }
 

@@ -1,5 +1,5 @@
 import { clock as consensusClock } from '../../../packages/replica/src/start/open-directory.ts'
-import { SYSTEM_CLOCK as workerClock } from '../../../packages/resources/src/worker.ts'
+import { SYSTEM_CLOCK as workerClock } from '../../../packages/resources/src/waiting/clock.ts'
 import { ConnectionManager } from '../../../packages/transport/src/connections/connection-manager.ts'
 
 interface Pause {

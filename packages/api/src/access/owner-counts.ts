@@ -27,7 +27,7 @@ import {
   withOwnShards,
 } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
-import { addAbortListener } from 'node:events'
+import { raceSignal } from 'race-signal'
 
 import { hasLostPeer, listsUnfinished, SITUATION_MS, situationKey } from '../situation.ts'
 import { askPeers, FEW_PINS, ownStatuses } from './owner-status.ts'
@@ -110,11 +110,9 @@ export async function countOwn(
   const counts = queue.waiting
   queue.last = counts.catch(() => {})
 
-  const aborted = Promise.withResolvers<never>()
-  using _ = signal && addAbortListener(signal, () => aborted.reject(signal.reason))
   queue.callers += 1
   try {
-    return await Promise.race([counts, aborted.promise])
+    return await raceSignal(counts, signal)
   } finally {
     queue.callers -= 1
     if (queue.callers === 0) queue.controller.abort()

@@ -7,8 +7,8 @@
  */
 import type { AbortOptions, Consensus } from '@pinset/interface'
 import type { MemberReports } from '@pinset/members'
+import { Conditions } from '@pinset/resources'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { raceSignal } from 'race-signal'
 
 export interface WriteThrottleComponents {
   readonly consensus: Pick<Consensus, 'peers'>
@@ -29,10 +29,11 @@ export const THROTTLE_DEFAULTS = {
 export class WriteThrottle {
   readonly #components: WriteThrottleComponents
   readonly #settings: typeof THROTTLE_DEFAULTS
+  readonly #writers = new Conditions()
   #pinsPerCheck: number
   #uncheckedPins = 0
   #isChecking = false
-  #pause: PromiseWithResolvers<void> | undefined
+  #isPaused = false
 
   constructor(components: WriteThrottleComponents, settings = THROTTLE_DEFAULTS) {
     this.#components = components
@@ -45,11 +46,11 @@ export class WriteThrottle {
    *
    * @returns a promise only if the pins have to wait. It rejects only with the reason of the signal.
    */
-  admit(pins: number, { signal }: AbortOptions = {}): Promise<void> | undefined {
+  admit(pins: number, { signal }: AbortOptions = {}): Promise<unknown> | undefined {
     this.#uncheckedPins += pins
     if (this.#uncheckedPins >= this.#pinsPerCheck && !this.#isChecking) void this.#check()
 
-    return this.#pause && raceSignal(this.#pause.promise, signal)
+    return this.#isPaused ? this.#writers.until(() => !this.#isPaused, { signal }) : undefined
   }
 
   /** No write waits for the first responses, because the members usually keep up. */
@@ -60,7 +61,7 @@ export class WriteThrottle {
 
     try {
       while (await this.#areBehind(signal)) {
-        this.#pause ??= Promise.withResolvers()
+        this.#isPaused = true
         await sleep(pollMs, undefined, { signal })
       }
     } catch {
@@ -68,8 +69,8 @@ export class WriteThrottle {
     }
 
     this.#pinsPerCheck = signal.aborted ? Math.max(this.#pinsPerCheck / 2, minPinsPerCheck) : pinsPerCheck
-    this.#pause?.resolve()
-    this.#pause = undefined
+    this.#isPaused = false
+    this.#writers.check()
     this.#uncheckedPins = 0
     this.#isChecking = false
   }

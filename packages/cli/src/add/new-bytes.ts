@@ -1,7 +1,8 @@
 import { type Block, countUnpinnedBytes, multihashKey } from '@pinset/dag'
+import { LRUCache } from 'lru-cache'
 
 /** Remember this many blocks, so that the repeated blocks of a folder count once. */
-const RECENT_BLOCKS = 32_768
+const RECENT_BLOCKS = 65_536
 
 type HasPinnedCopies = Parameters<typeof countUnpinnedBytes>[2]
 
@@ -9,8 +10,7 @@ type HasPinnedCopies = Parameters<typeof countUnpinnedBytes>[2]
 export class NewBytes {
   bytes = 0
   readonly #copies: number
-  #recent = new Set<string>()
-  #older = new Set<string>()
+  readonly #recent = new LRUCache<string, true>({ max: RECENT_BLOCKS })
 
   constructor(copies: number) {
     this.#copies = copies
@@ -25,13 +25,9 @@ export class NewBytes {
   /** @returns false if the block has come before. */
   #remember({ cid }: Block): boolean {
     const key = multihashKey(cid.multihash)
-    if (this.#recent.has(key) || this.#older.has(key)) return false
+    if (this.#recent.has(key)) return false
 
-    if (this.#recent.size === RECENT_BLOCKS) {
-      this.#older = this.#recent
-      this.#recent = new Set()
-    }
-    this.#recent.add(key)
+    this.#recent.set(key, true)
     return true
   }
 }

@@ -5,7 +5,7 @@
  * one of them gets a `RevisionGoneError`.
  */
 import { type AbortOptions, type ClusterEvent, type PinsetChange, RevisionGoneError } from '@pinset/interface'
-import { addAbortListener } from 'node:events'
+import { Conditions } from '@pinset/resources'
 
 import { type PackedPin, PinPacker, unpack } from './packed-pins.ts'
 
@@ -32,7 +32,7 @@ export class EventBuffer {
   readonly #maxBytes: number
   /** By number. The numbers have no gaps. */
   readonly #kept = new Map<number, Batch>()
-  readonly #waiting = new Set<() => void>()
+  readonly #readers = new Conditions()
   readonly #packer = new PinPacker()
   #first = 0
   #end = 0
@@ -69,7 +69,7 @@ export class EventBuffer {
 
     const isFirstOld = (): boolean => (this.#kept.get(this.#first) as Batch).addedMs < addedMs - MAX_AGE_MS
     while (this.#bytes > this.#maxBytes || (this.#bytes > ALWAYS_KEPT_BYTES && isFirstOld())) this.#removeFirst()
-    this.#wakeAll()
+    this.#readers.check()
   }
 
   /** Some changes up to this revision are missing. Present readers cannot continue, and new ones begin after it. */
@@ -80,13 +80,13 @@ export class EventBuffer {
     this.#first = this.#end
     this.#revision = revision
     this.#completeFrom = revision
-    this.#wakeAll()
+    this.#readers.check()
   }
 
   /** Ends all readers with this error. */
   close(cause: Error): void {
     this.#closed = cause
-    this.#wakeAll()
+    this.#readers.check()
   }
 
   /**
@@ -147,7 +147,7 @@ export class EventBuffer {
           if (isNew || ('revision' in event && event.revision > revision)) yield event
         }
       } else if (next === this.#end) {
-        await this.#waitForChange(signal)
+        await this.#readers.until(() => next < this.#end || this.#closed !== null, { signal })
       } else {
         throw new RevisionGoneError(
           'events are missing, because this reader is too slow or this peer has received the whole pinset anew: list the pins again, and follow from the revision of the list',
@@ -162,19 +162,6 @@ export class EventBuffer {
     this.#first += 1
     this.#bytes -= bytes
     this.#completeFrom = revision
-  }
-
-  /** Resolves when something has changed or the signal is aborted. */
-  async #waitForChange(signal: AbortSignal | undefined): Promise<void> {
-    const { promise, resolve } = Promise.withResolvers<void>()
-    using _ = signal && addAbortListener(signal, () => resolve())
-    this.#waiting.add(resolve)
-    await promise
-    this.#waiting.delete(resolve)
-  }
-
-  #wakeAll(): void {
-    for (const wake of this.#waiting) wake()
   }
 }
 

@@ -3,6 +3,7 @@
  * need no object each.
  */
 import { cidText, MAX_ENCODED_BYTES, multihashText, parseCid } from '@pinset/model'
+import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'
 
@@ -29,7 +30,7 @@ const EMPTY = new Set(
 export class DenyRows {
   readonly rows: ReadonlyMap<string, string>
   /** Caches `#matches`, because most requests pass the same few blocks. */
-  readonly #verdicts = new Map<string, boolean | undefined>()
+  readonly #verdicts = new LRUCache<string, { readonly verdict: boolean | undefined }>({ max: CACHE_LIMITS.maxEntries })
   #hashKinds: readonly string[] | undefined
 
   constructor(rows: ReadonlyMap<string, string> = new Map()) {
@@ -68,14 +69,14 @@ export class DenyRows {
     if (EMPTY.has(subject)) return false
 
     const key = `${subject}${typeof root === 'string' ? '' : root.code}/${path}`
-    if (this.#verdicts.has(key)) return this.#verdicts.get(key)
+    const cached = this.#verdicts.get(key)
+    if (cached !== undefined) return cached.verdict
 
     const encoded = encodeURIComponent(path)
     const fits = (rest: string): boolean => rest === `=${encoded}` || `*${encoded}`.startsWith(rest)
     const verdict = this.#lookUp('plain', subject, fits) ?? this.#matchesHash(root, path)
 
-    if (this.#verdicts.size >= CACHE_LIMITS.maxEntries) this.#verdicts.clear()
-    if (key.length <= CACHE_LIMITS.maxKeyCharacters) this.#verdicts.set(key, verdict)
+    if (key.length <= CACHE_LIMITS.maxKeyCharacters) this.#verdicts.set(key, { verdict })
     return verdict
   }
 

@@ -6,7 +6,7 @@
 import {
   type Block,
   checkHash,
-  CidSet,
+  DagFrontier,
   findEmptyBlock,
   isBlockOf,
   RAW,
@@ -253,9 +253,8 @@ export class KuboBlocks {
 
   /** The sound blocks that Kubo has of a pin, each once. Asks no other node. */
   async *stored({ cid: root, mode }: Omit<WantedPin, 'name'>, signal: AbortSignal | undefined): AsyncGenerator<Block> {
-    const visited = new CidSet()
-    const waiting = [root]
-    for (let cid = waiting.pop(); cid !== undefined; cid = waiting.pop()) {
+    const frontier = new DagFrontier(root)
+    for (const cid of frontier) {
       const bytes = await this.read(cid, signal)
       if (typeof bytes === 'string') continue
       yield { cid, bytes }
@@ -265,9 +264,7 @@ export class KuboBlocks {
         if (findFault(err) === undefined) throw err
         return [] // nobody can decode this block
       })
-      for (const link of links) {
-        if (visited.add(link)) waiting.push(link)
-      }
+      frontier.add(links)
     }
   }
 

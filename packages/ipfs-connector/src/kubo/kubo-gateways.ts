@@ -1,5 +1,5 @@
 /** Brings verified blocks from the gateways of a pin into a Kubo, which cannot be told to use a gateway. */
-import { type Block, carSection, CidSet, RAW } from '@pinset/dag'
+import { type Block, carSection, DagFrontier, RAW } from '@pinset/dag'
 import { type FetchedPin, NotArrivedError, SourceError } from '@pinset/interface'
 import { type GatewayAddress, type GatewayClient, parseGateway } from '@pinset/sources'
 
@@ -76,17 +76,12 @@ export async function importFromGateways(
   }
 
   async function* missingBlocks(gateway: GatewayAddress): AsyncGenerator<Block> {
-    const seen = new CidSet()
-    const waiting = [pin.cid]
-    for (let cid = waiting.pop(); cid !== undefined; cid = waiting.pop()) {
+    const frontier = new DagFrontier(pin.cid)
+    for (const cid of frontier) {
       const stored = await blocks.read(cid, signal)
       const bytes = typeof stored === 'string' ? await gateways.block(gateway, cid, signal) : stored
       if (bytes !== stored) yield { cid, bytes }
-      if (isDag) {
-        for (const link of await blocks.links(cid, bytes, signal)) {
-          if (seen.add(link)) waiting.push(link)
-        }
-      }
+      if (isDag) frontier.add(await blocks.links(cid, bytes, signal))
     }
   }
 

@@ -5,6 +5,7 @@
  * their pins. So it stays for a while, and until the pins are reconciled.
  */
 import type { Lease, Logger } from '@pinset/interface'
+import { Conditions } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import type { KuboPins } from './kubo-pins.ts'
@@ -17,7 +18,7 @@ export class KuboLeases {
   readonly #inUse = new Set<string>()
   /** The timers of the abandoned leases, by wrapper. */
   readonly #abandoned = new Map<string, NodeJS.Timeout>()
-  #reconciled = Promise.withResolvers<void>()
+  readonly #conditions = new Conditions()
   #isReconciled = false
 
   constructor({ pins, logger }: { readonly pins: KuboPins; readonly logger: Logger }, abandonedMs: number) {
@@ -51,7 +52,7 @@ export class KuboLeases {
     if (this.#inUse.has(key) || this.#abandoned.has(key)) return
 
     const remove = async (): Promise<void> => {
-      await this.#reconciled.promise
+      await this.#conditions.until(() => this.#isReconciled)
       if (this.#abandoned.delete(key)) await this.#pins.remove(wrapper)
     }
     const onError = (err: unknown): void => this.#logger.debug('Cannot remove the lease of an upload', { err })
@@ -61,12 +62,11 @@ export class KuboLeases {
   /** See `IpfsCopies.reconciled`. */
   allowRemovals(): void {
     this.#isReconciled = true
-    this.#reconciled.resolve()
+    this.#conditions.check()
   }
 
   /** Call this when the Kubo may have lost pins. */
   postponeRemovals(): void {
-    if (this.#isReconciled) this.#reconciled = Promise.withResolvers()
     this.#isReconciled = false
   }
 }

@@ -13,7 +13,7 @@
  * - Outsiders and routing servers hear of a block only if `Access.mayAskOutsiders` allows it.
  * - When the last caller stops waiting for a block, all requests for it are cancelled.
  */
-import { waitBriefly } from '@pinset/resources'
+import { Listeners, waitBriefly } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
@@ -124,7 +124,7 @@ export class Wants {
   readonly #wants = new Map<string, Want>()
   /** Requests for which every peer that has the block is busy. */
   readonly #waiting = new Set<Want>()
-  readonly #listeners = new Set<Listener>()
+  readonly #listeners = new Listeners<Parameters<Listener>>()
   readonly #search: Search
   readonly #onDead: (peer: string) => void
   readonly #onForeign: (cid: CID) => void
@@ -201,7 +201,7 @@ export class Wants {
       answers.set(key, has)
       if (answers.size === asked.size) answered.resolve()
     }
-    this.#listeners.add(listener)
+    const stopListening = this.#listeners.add(listener)
 
     for (const [key, cid] of asked) {
       // A question would replace the running request for this block.
@@ -210,7 +210,7 @@ export class Wants {
     }
     if (asked.size > 0) await raceSignal(answered.promise, signal).catch(() => {})
 
-    this.#listeners.delete(listener)
+    stopListening()
     for (const [key, cid] of asked) {
       if (answers.get(key) !== true && !this.#wants.has(key)) peer.cancel(cid)
     }
@@ -219,7 +219,7 @@ export class Wants {
 
   /** Gives a block to its callers. The bytes must already be checked against the multihash in `key`. */
   receiveBlock(peer: string, key: string, bytes: Uint8Array, { isForMember = false } = {}): void {
-    for (const listener of this.#listeners) listener(peer, key, true)
+    this.#listeners.emit(peer, key, true)
     const want = this.#wants.get(key)
     if (want === undefined || !this.#mayAsk(peer, want)) return
 
@@ -254,7 +254,7 @@ export class Wants {
 
   receivePresence(peer: string, cid: CID, has: boolean, failure = ''): void {
     const key = blockKey(cid)
-    for (const listener of this.#listeners) listener(peer, key, has)
+    this.#listeners.emit(peer, key, has)
     const want = this.#wants.get(key)
     // A reaction would tell an outsider that this node wants the block.
     if (want === undefined || !this.#mayAsk(peer, want)) return

@@ -1,5 +1,5 @@
 /** The blocks of a complete copy of which this node does not know that they came from outside. */
-import { IDENTITY } from '@pinset/dag'
+import { IDENTITY, visitDag } from '@pinset/dag'
 import type { NodePin } from '@pinset/ipfs-connector'
 import { isSliceOver, pause } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
@@ -8,7 +8,6 @@ import { setMaxListeners } from 'node:events'
 import { Session } from '../bitswap/wants.ts'
 import { NodeError } from '../errors.ts'
 import type { IpfsNode } from '../node.ts'
-import { walkDag } from '../pins/walk-dag.ts'
 
 /** For all pins of a call together. Beyond this limit, each pin lists one block. */
 const MAX_LISTED = 16_384
@@ -22,7 +21,7 @@ export async function findUnproven(node: IpfsNode, pins: readonly NodePin[], sig
 
   for (const pin of pins) {
     const unproven: CID[] = []
-    await walkDag(pin.cid, 1, async (cid) => {
+    await visitDag(pin.cid, 1, async (cid) => {
       if (count + unproven.length >= MAX_LISTED && unproven.length > 0) return []
       if (isSliceOver()) await pause()
       signal.throwIfAborted()
@@ -51,7 +50,7 @@ export async function fetchUnproven(node: IpfsNode, pin: NodePin, outer: AbortSi
   setMaxListeners(0, signal)
 
   try {
-    await walkDag(pin.cid, FETCH_CONCURRENCY, async (cid) => {
+    await visitDag(pin.cid, FETCH_CONCURRENCY, async (cid) => {
       if (isSliceOver()) await pause()
       await node.bitswap.proveForeign(cid, session, signal)
       signal.throwIfAborted()

@@ -8,6 +8,7 @@ import type { Stream } from '@libp2p/interface'
 import { MAX_BLOCK_BYTES, multihashKey } from '@pinset/dag'
 import { CorruptError, type Logger, NotAdmittedError } from '@pinset/interface'
 import { sumBy } from '@pinset/model'
+import { LRUCache } from 'lru-cache'
 
 import { cidOfRow } from '../blockstore/block-index.ts'
 import type { BlockStore } from '../blockstore/block-store.ts'
@@ -15,8 +16,8 @@ import type { Location } from '../blockstore/pack-files.ts'
 import { BlockChannel, type ChannelListener } from './block-channel.ts'
 import { BLOCKS, MANIFEST, MAX_CIDS, REQUEST, type Request, SMALL_BLOCK_BYTES } from './messages.ts'
 
-/** The server remembers at least this many sent blocks, and at most twice as many. */
-const REMEMBERED_BLOCKS = 16_384
+/** The server remembers this many sent blocks. */
+const REMEMBERED_BLOCKS = 32_768
 
 export interface DagServerComponents {
   readonly store: BlockStore
@@ -30,8 +31,7 @@ export interface DagServerComponents {
 export class DagServer {
   readonly #components: DagServerComponents
   /** The member that has got a block last, by multihash. */
-  #receivers = new Map<string, string>()
-  #olderReceivers = new Map<string, string>()
+  readonly #receivers = new LRUCache<string, string>({ max: REMEMBERED_BLOCKS })
 
   constructor(components: DagServerComponents) {
     this.#components = components
@@ -71,7 +71,7 @@ export class DagServer {
     const rows = cids.map(({ multihash }, position) => {
       const key = multihashKey(multihash)
       const row = store.index.location(multihash.bytes)
-      const receiver = this.#receivers.get(key) ?? this.#olderReceivers.get(key) ?? peer
+      const receiver = this.#receivers.peek(key) ?? peer
       if (row === undefined) {
         if (isPending(key)) pending.push(position)
       } else if (acceptsReferrals && receiver !== peer && isMember(receiver)) {
@@ -79,7 +79,7 @@ export class DagServer {
         referrals.get(receiver)?.push(position)
         return undefined
       } else {
-        this.#remember(key, peer)
+        this.#receivers.set(key, peer)
       }
       return row
     })
@@ -130,14 +130,6 @@ export class DagServer {
       part.fill(0, read?.length ?? 0)
     })
     await Promise.all(reads)
-  }
-
-  #remember(key: string, peer: string): void {
-    this.#receivers.set(key, peer)
-    if (this.#receivers.size < REMEMBERED_BLOCKS) return
-
-    this.#olderReceivers = this.#receivers
-    this.#receivers = new Map()
   }
 }
 

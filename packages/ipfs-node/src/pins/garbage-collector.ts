@@ -14,7 +14,7 @@
  *   damaged, leases end only for a write that does not fit, and on request.
  */
 import type { Logger } from '@pinset/interface'
-import { Worker } from '@pinset/resources'
+import { Conditions, Worker } from '@pinset/resources'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
 import { raceSignal } from 'race-signal'
 
@@ -54,6 +54,7 @@ export class GarbageCollector {
   readonly #components: GarbageCollectorComponents
   readonly #leaseMs: number
   readonly #stopped = new AbortController()
+  readonly #conditions = new Conditions()
   readonly #worker: Worker
   readonly #hasPeer: boolean
   #isAllowed = false
@@ -67,8 +68,7 @@ export class GarbageCollector {
   /** Whether a write that does not fit can get space. New blocks may all belong to pins. */
   #hasGarbage: 'yes' | 'maybe' | 'no' = 'maybe'
   #idleUntilMs = 0
-  /** Resolved while a collection waits for its permit. */
-  #wanted = Promise.withResolvers<void>()
+  #wantsPermit = false
   #permit: PromiseWithResolvers<Permit> | undefined
 
   constructor(components: GarbageCollectorComponents, settings: Pick<NodeSettings, 'awaitReconciliation' | 'leaseMs'>) {
@@ -102,7 +102,7 @@ export class GarbageCollector {
 
   /** See `OwnCollections.next`. */
   async next(signal: AbortSignal): Promise<void> {
-    await raceSignal(this.#wanted.promise, signal)
+    await this.#conditions.until(() => this.#wantsPermit, { signal })
   }
 
   /** See `OwnCollections.run`. */
@@ -270,11 +270,12 @@ export class GarbageCollector {
     }, PERMIT_MS)
 
     this.#permit = Promise.withResolvers()
-    this.#wanted.resolve()
+    this.#wantsPermit = true
+    this.#conditions.check()
     const permit = await raceSignal(this.#permit.promise, signal).catch((): Permit => ({ signal }))
 
     clearTimeout(timer)
-    this.#wanted = Promise.withResolvers()
+    this.#wantsPermit = false
     if (isLate) this.#freed = Promise.withResolvers()
     return { findWanted: permit.findWanted, signal: AbortSignal.any([signal, permit.signal]) }
   }

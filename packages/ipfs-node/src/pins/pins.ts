@@ -4,7 +4,7 @@
  * A pin is written only after all its blocks are synced. If blocks are lost later, the pin stays and keeps the other
  * blocks. Pinning it again fetches the lost blocks.
  */
-import { checkDagSpace, CidSet, type DagSpaceComponents, RAW, storedLinks, sumStoredBytes } from '@pinset/dag'
+import { checkDagSpace, CidSet, type DagSpaceComponents, RAW, storedLinks, sumStoredBytes, visitDag } from '@pinset/dag'
 import {
   type CompleteCopy,
   type ExpectedSize,
@@ -29,7 +29,6 @@ import type { BlockStore, Transfer } from '../blockstore/block-store.ts'
 import type { DagTransfer } from '../dag-transfer/dag-transfer.ts'
 import type { Origins } from '../routing/origins.ts'
 import { type Pin, PinTable } from './pin-table.ts'
-import { walkDag } from './walk-dag.ts'
 
 /** `Bitswap` lets only small blocks reach this limit. */
 const FETCH_CONCURRENCY = 256
@@ -294,7 +293,7 @@ export class Pins {
     session.skipsMembers = true
     setMaxListeners(0, signal)
 
-    await walkDag(root, FETCH_CONCURRENCY, async (cid) => {
+    await visitDag(root, FETCH_CONCURRENCY, async (cid) => {
       if (store.isComplete(cid) || store.size(cid) === undefined) return []
       await bitswap.proveForeign?.(cid, session, signal)
       return store.index.links(cid)
@@ -339,7 +338,7 @@ export class Pins {
       using _ = isAtMember ? undefined : gateways?.expect(root, origins)
       await this.#prepare(root, size, fetch)
       await this.#pull(root, fetch)
-      await walkDag(root, FETCH_CONCURRENCY, visit)
+      await visitDag(root, FETCH_CONCURRENCY, visit)
     } else {
       await this.#get(root, fetch)
     }

@@ -15,6 +15,7 @@ import {
   type PeerId,
 } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
+import { Listeners } from '@pinset/resources'
 
 import type { MemberReports } from '../reports/member-reports.ts'
 
@@ -39,7 +40,7 @@ export interface IpfsConnectionsComponents {
 export class IpfsConnections {
   readonly #components: IpfsConnectionsComponents
   readonly #self: Pick<Node, 'peerId' | 'name'>
-  readonly #listeners = new Set<(alert: Alert) => void>()
+  readonly #listeners = new Listeners<[Alert]>()
   /** Members whose node is not connected to the node of this peer, and since when. */
   #missingSinceMs: ReadonlyMap<PeerId, number> = new Map()
   #disconnections: readonly IpfsDisconnection[] = []
@@ -61,8 +62,7 @@ export class IpfsConnections {
 
   /** Called once for each new disconnection. */
   onAlert(listener: (alert: Alert) => void): () => void {
-    this.#listeners.add(listener)
-    return () => this.#listeners.delete(listener)
+    return this.#listeners.add(listener)
   }
 
   /**
@@ -88,7 +88,7 @@ export class IpfsConnections {
 
       this.#components.logger.warn(`Content cannot be copied: ${message}`)
       const { peerId } = (pairs[at] as Pair)[1]
-      for (const listener of this.#listeners) listener({ peerId, triggeredMs: Date.now(), message })
+      this.#listeners.emit({ peerId, triggeredMs: Date.now(), message })
     }
   }
 

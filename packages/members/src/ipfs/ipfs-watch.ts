@@ -12,7 +12,7 @@ import {
   type Startable,
 } from '@pinset/interface'
 import { spaceOf } from '@pinset/model'
-import { waitBriefly, Worker } from '@pinset/resources'
+import { Listeners, waitBriefly, Worker } from '@pinset/resources'
 
 export interface IpfsWatchInit {
   /**
@@ -70,8 +70,8 @@ export class IpfsWatch implements Startable {
   readonly #init: Required<IpfsWatchInit>
   readonly #stopped = new AbortController()
   readonly #worker: Worker
-  readonly #listeners = new Set<() => void>()
-  readonly #checkListeners = new Set<() => void>()
+  readonly #listeners = new Listeners()
+  readonly #checkListeners = new Listeners()
   #health: IpfsHealth | null = null
   #store: IpfsStoreHealth | null = null
   /** Damaged blocks that earlier instances of the node have found. */
@@ -179,28 +179,26 @@ export class IpfsWatch implements Startable {
 
   /** Called when the node stops answering, and when it answers again. */
   onChange(listener: () => void): () => void {
-    this.#listeners.add(listener)
-    return () => this.#listeners.delete(listener)
+    return this.#listeners.add(listener)
   }
 
   /** Called after every check. */
   onCheck(listener: () => void): () => void {
-    this.#checkListeners.add(listener)
-    return () => this.#checkListeners.delete(listener)
+    return this.#checkListeners.add(listener)
   }
 
   async #checkAndNotify(): Promise<IpfsHealth> {
     const before = this.error
     this.#health = await this.#readState()
     const { error } = this
-    for (const listener of this.#checkListeners) listener()
+    this.#checkListeners.emit()
 
     const hasChanged = (before === null) !== (error === null)
     if (this.#stopped.signal.aborted || !hasChanged) return this.#health
 
     if (error === null) this.#components.logger.info('The IPFS node answers again')
     else this.#components.logger.warn('The IPFS node does not answer; its pins wait', { error })
-    for (const listener of this.#listeners) listener()
+    this.#listeners.emit()
     return this.#health
   }
 

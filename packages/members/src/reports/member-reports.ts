@@ -6,6 +6,7 @@
  */
 import type { AbortOptions, Consensus, IpfsIdentity, Member, PeerId, Rpc } from '@pinset/interface'
 import type { Clock } from '@pinset/replica/internal'
+import { Listeners } from '@pinset/resources'
 
 import { askMember, type MemberResponse } from '../calls/ask-members.ts'
 import { canKeepCopies, INFO, type InfoRequest, type PeerResponse } from '../calls/methods.ts'
@@ -51,7 +52,7 @@ export class MemberReports {
   readonly #components: MemberReportsComponents
   readonly #reports = new Map<PeerId, Report>()
   readonly #refreshing = new Set<PeerId>()
-  readonly #listeners = new Set<(member: Member, report: Report, before: Report) => void>()
+  readonly #listeners = new Listeners<[member: Member, report: Report, before: Report]>()
 
   constructor(components: MemberReportsComponents) {
     this.#components = components
@@ -72,8 +73,7 @@ export class MemberReports {
 
   /** Called after each response, and after each failed refresh. */
   onReport(listener: (member: Member, report: Report, before: Report) => void): () => void {
-    this.#listeners.add(listener)
-    return () => this.#listeners.delete(listener)
+    return this.#listeners.add(listener)
   }
 
   /**
@@ -144,7 +144,7 @@ export class MemberReports {
     const before = this.get(peerId)
     const report = { ...before, ...change }
     this.#reports.set(peerId, report)
-    for (const listener of this.#listeners) listener(member, report, before)
+    this.#listeners.emit(member, report, before)
   }
 
   #members(): readonly Member[] {

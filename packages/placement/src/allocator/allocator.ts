@@ -23,8 +23,7 @@ import {
   type Rpc,
 } from '@pinset/interface'
 import { allocationsOf, cidKey, countText, isShard, nameOf, rootsOfShard, sumBy } from '@pinset/model'
-import { delay } from '@pinset/replica/internal'
-import { Worker } from '@pinset/resources'
+import { delay, Worker } from '@pinset/resources'
 
 import { type Candidate, findExcludedPeers } from './allocate.ts'
 import { CUT, type PinsLeft } from './calls.ts'

@@ -2,7 +2,8 @@
 import type { AllocationRequest } from '@pinset/consensus'
 import { type Consensus, OverloadedError, type PeerId, type Pin, RefusedError } from '@pinset/interface'
 import { allocationsOf, backoffMs, bytesText, sumBy } from '@pinset/model'
-import { type Clock, delay } from '@pinset/replica/internal'
+import type { Clock } from '@pinset/replica/internal'
+import { delay } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import { addLoad, type Candidate, type Unit, withoutQueue } from './allocate.ts'

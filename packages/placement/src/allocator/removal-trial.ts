@@ -6,7 +6,8 @@
 import { pinsetPages } from '@pinset/consensus/internal'
 import type { Consensus, PeerId, PinRecord } from '@pinset/interface'
 import { bytesText, rootsOfShard, sumBy } from '@pinset/model'
-import { type Clock, delay } from '@pinset/replica/internal'
+import type { Clock } from '@pinset/replica/internal'
+import { delay } from '@pinset/resources'
 
 import { addLoad, type Candidate, roomsText, withoutQueue } from './allocate.ts'
 import { isWorthCutting, planMove, toMovingUnit } from './plan-move.ts'

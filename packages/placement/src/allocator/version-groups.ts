@@ -20,6 +20,7 @@ import {
 import { askOverlap } from '@pinset/members'
 import { allocationsOf, cidKey, isAllocatedTo, rootsOfShard, shardsOf, splitList, sumBy, take } from '@pinset/model'
 import type { Clock } from '@pinset/replica/internal'
+import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
 /** Limit the memory. Further pins move alone. */
@@ -104,7 +105,8 @@ export class VersionGroups {
   createSearch({ listMembers, signal }: GroupOptions): GroupSearch {
     const { clock } = this.#components
     const search: Search = { groups: new Map(), listMembers, timeoutMs: REPAIR_MS, signal }
-    const seen = new Set<string>()
+    // With `max`, each search would allocate the whole cache at once.
+    const seen = new LRUCache<string, true>({ maxSize: MAX_NAMES, sizeCalculation: () => 1 })
     let waitedMs = 0
 
     return async (records) => {
@@ -115,8 +117,7 @@ export class VersionGroups {
 
       for (const name of large.flatMap(({ requests }) => requests.filter(isVersion))) {
         if (seen.has(nameKey(name))) continue
-        if (seen.size === MAX_NAMES) seen.clear()
-        seen.add(nameKey(name))
+        seen.set(nameKey(name), true)
         await this.#group(name, search)
       }
       waitedMs += clock.nowMs() - sinceMs

@@ -20,6 +20,7 @@ import {
   type SnapshotMeta,
   type SoftState,
 } from '@pinset/raft'
+import { Listeners } from '@pinset/resources'
 
 import type { Clock, Scheduler } from '../ports.ts'
 import { CommitNotices } from './commit-notices.ts'
@@ -65,7 +66,7 @@ export class Driver {
   readonly #notices: CommitNotices
   readonly #inbox = new Inbox()
   readonly #contexts = new Contexts()
-  readonly #turnListeners: (() => void)[] = []
+  readonly #turnListeners = new Listeners()
   #scheduled = false
   #inTurn = false
   /** Responds to the current offer of a snapshot. Null: there is no offer without a response. */
@@ -134,7 +135,7 @@ export class Driver {
 
   /** Call `listener` at the beginning of every turn. What it proposes is part of the same turn. */
   onTurnBegins(listener: () => void): void {
-    this.#turnListeners.push(listener)
+    this.#turnListeners.add(listener)
   }
 
   /** Responds with the log position of the new entry, which is not committed yet. */
@@ -206,7 +207,7 @@ export class Driver {
 
     this.#inTurn = true
     try {
-      for (const turnBegins of this.#turnListeners) turnBegins()
+      this.#turnListeners.emit()
       this.#stepInputs()
       while (!this.#stopped && this.#core.hasReady()) this.#carryOut(this.#core.takeReady())
 

@@ -17,6 +17,7 @@ import {
   toError,
 } from '@pinset/interface'
 import { neededVersion } from '@pinset/protocol'
+import { delay, type WaitOptions } from '@pinset/resources'
 
 import type { RequestId } from '../codec/fields.ts'
 import { type MembershipChange, type Newcomer } from '../codec/membership-change.ts'
@@ -31,7 +32,6 @@ import { votersOf } from '../membership/voters.ts'
 import { nextVouchers, voucherText } from '../membership/vouchers.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
 import { checkNewcomerFingerprint } from '../state/fingerprint.ts'
-import { delay, type WaitOptions } from '../waiting.ts'
 import type { MemberClocks } from './member-clocks.ts'
 import { withPeerId } from './peer-address.ts'
 

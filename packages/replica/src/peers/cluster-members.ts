@@ -7,10 +7,10 @@
  */
 import { type Admission, type Dialer, explain, type PeerId, type Rpc, type StreamIdentity } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
+import { repeat } from '@pinset/resources'
 
 import { CONSENSUS_METHODS, type Introduction } from '../codec/rpc-codec.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
-import { repeat } from '../waiting.ts'
 import { acceptIntroduction } from './introductions.ts'
 import type { Joiner } from './joiner.ts'
 

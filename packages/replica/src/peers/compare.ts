@@ -5,6 +5,7 @@
  */
 import { DataLossError, explain, type Member, type PeerId, RefusedError, type Rpc } from '@pinset/interface'
 import { isWorking, nameOf } from '@pinset/model'
+import { delay, repeat } from '@pinset/resources'
 
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
 import { type Checkpoint, CHECKPOINT_MS } from '../driver/checkpoints.ts'
@@ -12,7 +13,6 @@ import { StateVerdict, type Verdict, type VoterCheckpoints } from '../membership
 import { votersOf } from '../membership/voters.ts'
 import { type ReplicaComponents } from '../ports.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
-import { delay, repeat } from '../waiting.ts'
 import type { MemberClocks } from './member-clocks.ts'
 
 /**

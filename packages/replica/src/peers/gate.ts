@@ -1,8 +1,8 @@
 /** Decides whether this peer may respond to a call. A call names its kind of access, and has no list of its own. */
 import { RefusedError, StoppedError } from '@pinset/interface'
+import type { WaitOptions } from '@pinset/resources'
 
 import { divergedError, haltedError, type RaftRuntime } from '../raft-runtime.ts'
-import type { WaitOptions } from '../waiting.ts'
 
 /** A peer can be in several of these states. */
 type State = 'stopped' | 'left-behind' | 'removed' | 'halted' | 'not-joined' | 'diverged'

@@ -1,10 +1,10 @@
 /** A member introduces itself, with a voucher, to the members that may have missed that it was added. */
 import { type Member, NotAdmittedError, type PeerId, type Rpc } from '@pinset/interface'
+import { repeat } from '@pinset/resources'
 
 import { CONSENSUS_METHODS, type Introduction } from '../codec/rpc-codec.ts'
 import { isTrusted, voucherText } from '../membership/vouchers.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
-import { repeat } from '../waiting.ts'
 
 /** Election timeouts between two rounds. */
 const PAUSE = 2

@@ -17,6 +17,7 @@ import {
   toError,
 } from '@pinset/interface'
 import { backoffMs } from '@pinset/model'
+import { delay } from '@pinset/resources'
 
 import type { Newcomer } from '../codec/membership-change.ts'
 import { type AdmissionRecord, encodeAdmissionRecord } from '../codec/membership-codec.ts'
@@ -24,7 +25,6 @@ import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
 import type { JoinInit } from '../settings.ts'
 import { fingerprintOf } from '../state/fingerprint.ts'
-import { delay } from '../waiting.ts'
 import { groupByPeer } from './peer-address.ts'
 
 /** What the joiner uses of the replica. */

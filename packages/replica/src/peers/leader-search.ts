@@ -6,10 +6,10 @@
  * they stay readable.
  */
 import type { KnownCluster, Rpc } from '@pinset/interface'
+import { delay } from '@pinset/resources'
 
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
-import { delay } from '../waiting.ts'
 import { groupByPeer } from './peer-address.ts'
 
 /** Ask again after so many election timeouts. */

@@ -1,11 +1,11 @@
 /** The leader promotes and demotes members by itself. */
 import { type LeaderTask, type ConnectionReport, type Member, type MembershipAt, type PeerId } from '@pinset/interface'
+import { delay } from '@pinset/resources'
 import { isDeepStrictEqual } from 'node:util'
 
 import { type MembershipChange } from '../codec/membership-change.ts'
 import { type Health, nextVoterChange, type VoterView } from '../membership/voters.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
-import { delay } from '../waiting.ts'
 import type { MembershipChanges } from './changes.ts'
 import type { StateComparison } from './compare.ts'
 

@@ -1,4 +1,4 @@
-import { addAbortListener } from 'node:events'
+import { raceSignal } from 'race-signal'
 
 /** The content of a backup file: all bytes, or a stream such as `createReadStream(path)` or `node.backup()`. */
 export type BackupBytes = Uint8Array | AsyncIterable<Uint8Array>
@@ -54,9 +54,6 @@ export class ByteReader implements Disposable {
   }
 
   async #nextChunk(): Promise<IteratorResult<Uint8Array>> {
-    const signal = this.#signal
-    const aborted = Promise.withResolvers<never>()
-    using _ = signal && addAbortListener(signal, () => aborted.reject(signal.reason))
-    return await Promise.race([this.#chunks.next(), aborted.promise])
+    return await raceSignal(Promise.resolve(this.#chunks.next()), this.#signal)
   }
 }

@@ -5,11 +5,11 @@
  * start with a wrong clock. A file keeps the time and the rest of the wait across restarts. An idle peer does not
  * write this file, so after a crash its idle time counts as a jump.
  */
+import { repeat } from '@pinset/resources'
 import type { StateFile } from '@pinset/storage'
 import * as z from 'zod'
 
 import type { Clock } from '../ports.ts'
-import { repeat } from '../waiting.ts'
 
 const DAY_MS = 86_400_000
 /** Smaller jumps count at once. */

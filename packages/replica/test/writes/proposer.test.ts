@@ -1,10 +1,10 @@
 import { NO_MEMBERS, RefusedError } from '@pinset/interface'
+import { Conditions } from '@pinset/resources'
 import { describe, expect, it } from 'vitest'
 
 import { EntryCodec } from '../../src/codec/entry-codec.ts'
 import { type LeaderResponse } from '../../src/codec/rpc-messages.ts'
 import type { MemberClocks } from '../../src/peers/member-clocks.ts'
-import { Conditions } from '../../src/waiting.ts'
 import { Proposer } from '../../src/writes/proposer.ts'
 import { NOTES, notes, type NotesMachine } from '../support/notes-machine.ts'
 import { partOfRuntime } from '../support/part-of-runtime.ts'

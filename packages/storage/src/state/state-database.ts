@@ -1,6 +1,7 @@
 /** A state on disk: the rows, and the index up to which entries are applied. */
 import type { RowKey, StateMeta, StateSnapshot, StateStore, StateWrite } from '@pinset/interface'
 import { invariant } from '@pinset/raft'
+import { Conditions } from '@pinset/resources'
 
 import type { FailStop } from '../fail-stop.ts'
 import type {
@@ -46,7 +47,7 @@ export class StateDatabase implements StateStore {
   #meta: StateMeta
   #durableAppliedIndex: number
   readonly #numberInUse: () => number
-  #onUnused: (() => void) | null = null
+  readonly #conditions = new Conditions()
 
   /** `numberInUse` is the number of the state that the log uses now. */
   constructor(
@@ -162,11 +163,8 @@ export class StateDatabase implements StateStore {
   }
 
   /** Resolves when no snapshot is open any more. */
-  unused(): Promise<void> {
-    if (this.#handles.size === 0) return Promise.resolve()
-    return new Promise((resolve) => {
-      this.#onUnused = resolve
-    })
+  async unused(): Promise<void> {
+    await this.#conditions.until(() => this.#handles.size === 0)
   }
 
   /** Waits for the writes that are under way, and closes all snapshots. */
@@ -192,7 +190,7 @@ export class StateDatabase implements StateStore {
   }
 
   #release(handle: KeyValueSnapshot): void {
-    if (this.#handles.delete(handle) && this.#handles.size === 0) this.#onUnused?.()
+    if (this.#handles.delete(handle)) this.#conditions.check()
   }
 }
 

@@ -14,6 +14,7 @@ import {
 } from '@pinset/interface'
 import { askStatus } from '@pinset/members'
 import { awaitsProvenance, fetchPins, listPublicRoots, rootsOfShard } from '@pinset/model'
+import { Listeners } from '@pinset/resources'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
@@ -66,7 +67,7 @@ const PAUSED = new Error('the attempts are paused')
 
 export class Attempts {
   /** See `PinTracker.onNoSpace`. */
-  onNoSpace: ((pin: Job['pin']) => void) | undefined
+  readonly noSpaceListeners = new Listeners<[Job['pin']]>()
   readonly #context: JobContext
   readonly #running = new Map<string, Running>()
   /** The keys of the rows of `ignoreDeclaredSize`. */
@@ -232,7 +233,7 @@ export class Attempts {
       .run([job], abort.signal, async () => {
         const event = await this.#attempt(job, attempt)
         if (event !== undefined && 'failure' in event && event.failure?.code === 'ERR_NO_SPACE') {
-          this.onNoSpace?.(job.pin)
+          this.noSpaceListeners.emit(job.pin)
         }
         return [event]
       })

@@ -6,6 +6,7 @@
  * more.
  */
 import type { MultiaddrText, PeerAddresses, PeerId } from '@pinset/interface'
+import { Listeners } from '@pinset/resources'
 
 import type { Connection } from '../network/network.ts'
 import { DirectDialer, type TransportContext, NOT_REACHED } from './direct-dialer.ts'
@@ -45,7 +46,7 @@ export class ConnectionManager {
   readonly #context: TransportContext
   /** Only peers that have a connection. */
   readonly #peers = new Map<PeerId, PeerState>()
-  readonly #listeners: ConnectionListener[] = []
+  readonly #listeners = new Listeners<Parameters<ConnectionListener>>()
   /** Callers that wait for any connection to a peer. */
   readonly #waiting = new Map<PeerId, Set<(connection: Connection) => void>>()
 
@@ -56,7 +57,7 @@ export class ConnectionManager {
 
   /** Calls the listener when a peer gets another connection, or loses its last one. */
   onChange(listener: ConnectionListener): void {
-    this.#listeners.push(listener)
+    this.#listeners.add(listener)
   }
 
   /** Call this after the signal `stopping` was aborted. */
@@ -261,7 +262,7 @@ export class ConnectionManager {
       for (const resolve of this.#waiting.get(peer) ?? []) resolve(connection)
     }
 
-    for (const listener of this.#listeners) listener(peer, connection)
+    this.#listeners.emit(peer, connection)
   }
 
   /** Looks at the connections of this peer again and again, until only one is left. */

@@ -16,6 +16,7 @@ import {
   type Rpc,
 } from '@pinset/interface'
 import { declareCall, field, type ValueOf } from '@pinset/protocol'
+import { Listeners } from '@pinset/resources'
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import * as z from 'zod'
@@ -81,7 +82,7 @@ export class Tunnels {
   readonly #tickets = new Tickets()
   readonly #tunnels = new Set<Tunnel>()
   readonly #entrances = new Map<PeerId, { readonly server: Server; readonly address: Promise<MultiaddrText> }>()
-  readonly #listeners: ((member: PeerId) => void)[] = []
+  readonly #listeners = new Listeners<[member: PeerId]>()
   #exit: TunnelExit | null = null
   #peerExit: PeerExit = ({ socket }) => socket.destroy()
 
@@ -122,7 +123,7 @@ export class Tunnels {
 
   /** Calls the listener when a working tunnel between the IPFS nodes of this peer and a member has ended. */
   onClose(listener: (member: PeerId) => void): void {
-    this.#listeners.push(listener)
+    this.#listeners.add(listener)
   }
 
   /**
@@ -270,7 +271,7 @@ export class Tunnels {
       const isRelay = from !== this.#self && to !== this.#self
       if (isRelay || endsAtPeer || tunnel.ageMs < GOOD_TUNNEL_MS) return
 
-      for (const listener of this.#listeners) listener(from === this.#self ? to : from)
+      this.#listeners.emit(from === this.#self ? to : from)
     }
 
     const tunnel = new Tunnel({ ...ends, neighbours, setUpMs, idleTimeoutMs, uplink: this.#uplink, onEnd })

@@ -1,5 +1,5 @@
 /** Finds out whether content has no data, like a folder whose disk is not mounted. */
-import { CidSet, findEmptyBlock, type GetBlock, IDENTITY, RAW, readRootList } from '@pinset/dag'
+import { DagFrontier, findEmptyBlock, type GetBlock, IDENTITY, RAW, readRootList } from '@pinset/dag'
 import { attempt } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -13,18 +13,15 @@ const MAX_BLOCKS = 20_000
  * Errors of `getBlock` pass unchanged.
  */
 export async function isEmptyDag(getBlock: GetBlock, root: CID): Promise<boolean> {
-  const seen = new CidSet()
-  const pending = [root]
+  const frontier = new DagFrontier(root)
   let count = 1
 
-  for (let cid = pending.pop(); cid !== undefined; cid = pending.pop()) {
+  for (const cid of frontier) {
     const links = await readLinksIfEmpty(getBlock, cid)
     if (links === undefined) return false
 
-    const newLinks = links.filter((link) => seen.add(link))
-    count += newLinks.length
+    count += frontier.add(links)
     if (count > MAX_BLOCKS) return false
-    pending.push(...newLinks)
   }
   return true
 }

@@ -2,6 +2,7 @@
 import { DagWalk, type GetBlock, IDENTITY, multihashKey, RAW } from '@pinset/dag'
 import type { IpfsLink } from '@pinset/interface'
 import { pause } from '@pinset/resources'
+import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
 import { decodeNode, type DirectoryNode, type Link, UnixfsError, type UnixfsNode } from './decode-node.ts'
@@ -70,7 +71,8 @@ export async function* readEntries(
  * its link has its size. A block that many entries share is read once.
  */
 export function createDescriber(getBlock: GetBlock): (link: Link) => Promise<IpfsLink> {
-  const known = new Map<string, Promise<Description>>()
+  // With `max`, each listing would allocate the whole cache at once.
+  const known = new LRUCache<string, Promise<Description>>({ maxSize: MAX_DESCRIPTIONS, sizeCalculation: () => 1 })
   let previous: Promise<unknown> = Promise.resolve()
 
   // The blocks are read together, but decoded one after the other, so that the event loop can run in between.
@@ -87,7 +89,6 @@ export function createDescriber(getBlock: GetBlock): (link: Link) => Promise<Ipf
     const name = bytes.toString()
     if (cid.code === RAW && dagBytes > 0) return { name, cid, kind: 'file', contentBytes: dagBytes }
 
-    if (known.size >= MAX_DESCRIPTIONS) known.clear()
     const key = multihashKey(cid)
     const description = known.get(key) ?? read(cid)
     if (cid.multihash.code !== IDENTITY) known.set(key, description)

@@ -48,7 +48,7 @@ export class OversizedPins implements Startable {
   readonly #worker: Worker
   readonly #waiting = new Map<string, CID>()
   /** By CID: the size at which the last cut stopped. The next cut waits until room and quota allow this size. */
-  readonly #exceededBytes = new Map<string, number>()
+  readonly #exceededBytes = new LRUCache<string, number>({ max: MAX_WAITING })
   /** The pins that the leader has asked for, with the index of the membership at that time. */
   readonly #requested = new LRUCache<string, number>({ max: MAX_WAITING, ttl: REQUEST_TTL_MS, updateAgeOnGet: true })
 
@@ -187,7 +187,6 @@ export class OversizedPins implements Startable {
     const quotaBytes = await this.#findFreeQuota(record, signal)
     const minBytes = this.#exceededBytes.get(key) ?? 0
     if (minBytes > quotaBytes || minBytes > roomBytes) return undefined
-    if (this.#exceededBytes.size >= MAX_WAITING) this.#exceededBytes.clear()
 
     let totalBytes = 0
     const measureOutside = async (link: Link, maxBytes: number): Promise<number> => {

@@ -2,7 +2,7 @@
  * A load balancer spreads the requests of one upload over several peers. The peer that gets the root collects the other
  * blocks.
  */
-import { carSection, CidSet, findEmptyBlock, readableLinks } from '@pinset/dag'
+import { carSection, DagFrontier, findEmptyBlock, readableLinks } from '@pinset/dag'
 import { type AbortOptions, type DagReader, type IpfsContent, NotStoredError } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
@@ -25,9 +25,9 @@ export async function* gatherBlocks(
   }
   using reader = await content.openStored(root, { signal })
 
-  const seen = new CidSet()
-  for (const pending = [root]; pending.length > 0;) {
-    const incomplete = await findLacking(pending.splice(-BATCH_BLOCKS), false)
+  const frontier = new DagFrontier(root)
+  while (frontier.size > 0) {
+    const incomplete = await findLacking(frontier.take(BATCH_BLOCKS), false)
     if (incomplete.length === 0) continue
     const missing = new Set((await findLacking(incomplete, true)).filter((cid) => findEmptyBlock(cid) === undefined))
 
@@ -38,9 +38,7 @@ export async function* gatherBlocks(
     if (blocks === undefined) return
 
     for (const block of blocks) {
-      for (const link of readableLinks(block.cid, block.bytes)) {
-        if (seen.add(link)) pending.push(link)
-      }
+      frontier.add(readableLinks(block.cid, block.bytes))
       if (missing.has(block.cid)) yield* carSection(block)
     }
   }

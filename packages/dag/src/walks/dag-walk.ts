@@ -2,7 +2,7 @@
 import { pause } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
-import type { GetBlock } from './block-stream.ts'
+import type { GetBlock } from '../block-stream.ts'
 
 /** Blocks that are read together need only one request. */
 const BURST_BLOCKS = 16

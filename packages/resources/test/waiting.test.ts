@@ -1,16 +1,16 @@
 import { OverloadedError, StoppedError } from '@pinset/interface'
-import { describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
-import { Conditions, delay } from '../src/waiting.ts'
-import { microtasks } from './support/manual-scheduler.ts'
-import { VirtualClock } from './support/virtual-clock.ts'
+import { Conditions, delay, SYSTEM_CLOCK } from '../src/index.ts'
+
+beforeEach(() => void vi.useFakeTimers())
+afterEach(() => void vi.useRealTimers())
 
 function setUp(maxWaiters = 100) {
-  const clock = new VirtualClock()
-  const conditions = new Conditions(clock, maxWaiters)
+  const conditions = new Conditions(SYSTEM_CLOCK, maxWaiters)
   const state = { index: 5 }
   const reached = (index: number) => () => state.index >= index
-  return { clock, conditions, state, reached }
+  return { conditions, state, reached }
 }
 
 describe('Conditions', () => {
@@ -21,16 +21,16 @@ describe('Conditions', () => {
     expect(await conditions.until(reached(5))).toBe(true)
     state.index = 8
     conditions.check()
-    await microtasks()
+    await vi.advanceTimersByTimeAsync(0)
     expect(ended).toEqual([7, 8])
   })
 
   it('until() answers false at its deadline', async () => {
-    const { clock, conditions, reached } = setUp()
+    const { conditions, reached } = setUp()
     const waited = conditions.until(reached(6), { deadlineMs: 10 })
-    clock.advance(9)
+    vi.advanceTimersByTime(9)
     conditions.check()
-    clock.advance(1)
+    vi.advanceTimersByTime(1)
     conditions.check()
     expect(await waited).toBe(false)
   })
@@ -70,15 +70,14 @@ describe('Conditions', () => {
 
 describe('delay', () => {
   it('delay() ends after its time, or with the reason of its signal', async () => {
-    const { clock } = setUp()
     const controller = new AbortController()
-    const first = delay(clock, 10)
-    const second = delay(clock, 10, controller.signal)
+    const first = delay(SYSTEM_CLOCK, 10)
+    const second = delay(SYSTEM_CLOCK, 10, controller.signal)
     controller.abort(new Error('enough'))
     await expect(second).rejects.toThrow('enough')
-    expect(clock.timerCount).toBe(1)
-    clock.advance(10)
+    expect(vi.getTimerCount()).toBe(1)
+    vi.advanceTimersByTime(10)
     await first
-    expect(clock.timerCount).toBe(0)
+    expect(vi.getTimerCount()).toBe(0)
   })
 })

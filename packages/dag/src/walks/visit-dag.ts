@@ -2,45 +2,40 @@
  * Visits every block of a DAG once, several at a time. A block is visited after a block that links to it. After an
  * error, no more blocks are visited.
  */
-import { CidSet } from '@pinset/dag'
 import type { CID } from 'multiformats/cid'
+
+import { DagFrontier } from './dag-frontier.ts'
 
 /**
  * Resolves when every block was visited.
  *
  * @param visit - resolves with the CIDs to visit next.
  */
-export async function walkDag(
+export async function visitDag(
   root: CID,
   concurrency: number,
   visit: (cid: CID) => Promise<readonly CID[]>,
 ): Promise<void> {
-  const visited = new CidSet()
-  visited.add(root)
   const { promise, resolve, reject } = Promise.withResolvers<void>()
-  const waiting: CID[] = [root]
+  const frontier = new DagFrontier(root)
   let running = 0
   let hasFailed = false
 
   const work = async (): Promise<void> => {
-    for (let cid = waiting.pop(); cid !== undefined; cid = waiting.pop()) {
+    for (const cid of frontier) {
       const links = await visit(cid)
       if (hasFailed) return
-      // Go depth first, so that few blocks wait.
-      for (const link of links.toReversed()) {
-        if (visited.add(link)) waiting.push(link)
-      }
+      frontier.add(links.toReversed())
       start()
     }
   }
 
   const start = (): void => {
-    for (let missing = Math.min(waiting.length, concurrency - running); missing > 0; missing -= 1) {
+    for (let missing = Math.min(frontier.size, concurrency - running); missing > 0; missing -= 1) {
       running += 1
       void work()
         .catch((err: unknown) => {
           hasFailed = true
-          waiting.length = 0
           reject(err)
         })
         .finally(() => {

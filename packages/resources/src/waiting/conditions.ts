@@ -1,11 +1,10 @@
-/** Waits for conditions and for time. Every wait also ends at its deadline, or when its signal is aborted. */
 import { OverloadedError, StoppedError, toError } from '@pinset/interface'
 
-import type { Clock } from './ports.ts'
+import { type Clock, SYSTEM_CLOCK } from './clock.ts'
 
 export interface WaitOptions {
   /**
-   * Compared with `clock.nowMs()`.
+   * Compared with `clock.nowMs()` in each `check`. It sets no timer.
    *
    * @default no deadline
    */
@@ -19,14 +18,23 @@ interface Waiter {
   readonly end: (result: boolean | Error) => void
 }
 
-/** Calls that wait until a condition is true. */
+/**
+ * A condition variable: calls wait until a condition is true. The owner of the state calls `check` after each change.
+ *
+ * ```ts
+ * await conditions.until(() => queue.length > 0, { signal }) // the consumer
+ *
+ * queue.push(item) // the producer
+ * conditions.check()
+ * ```
+ */
 export class Conditions {
   readonly #clock: Clock
   readonly #maxWaiters: number
   readonly #waiters = new Set<Waiter>()
   #closed: Error | null = null
 
-  constructor(clock: Clock, maxWaiters: number) {
+  constructor(clock = SYSTEM_CLOCK, maxWaiters = Infinity) {
     this.#clock = clock
     this.#maxWaiters = maxWaiters
   }
@@ -36,7 +44,7 @@ export class Conditions {
    *
    * @param isMet - must be fast and change nothing: it is called after every change.
    * @throws {OverloadedError} when too many calls are waiting.
-   * @throws {StoppedError} when the replica has stopped.
+   * @throws {StoppedError} after `close`, or the error that `close` has got.
    * @throws the reason of the signal when it is aborted.
    */
   async until(isMet: () => boolean, { deadlineMs = Infinity, signal }: WaitOptions = {}): Promise<boolean> {
@@ -64,7 +72,7 @@ export class Conditions {
     })
   }
 
-  /** Something has changed. Call this at every tick, too: it ends the waits whose deadline has passed. */
+  /** Call this after each change. If waits have deadlines, also call it at every tick of a timer. */
   check(): void {
     if (this.#waiters.size === 0) return
 
@@ -79,51 +87,5 @@ export class Conditions {
   close(cause: Error = new StoppedError('this peer has stopped')): void {
     this.#closed ??= cause
     for (const waiter of Array.from(this.#waiters)) waiter.end(this.#closed)
-  }
-}
-
-/**
- * Resolves after `delayMs`.
- *
- * @throws the reason of the signal when it is aborted.
- */
-export async function delay(clock: Clock, delayMs: number, signal?: AbortSignal): Promise<void> {
-  signal?.throwIfAborted()
-  await new Promise<void>((resolve, reject) => {
-    const end = (): void => {
-      cancel()
-      signal?.removeEventListener('abort', end)
-      if (signal?.aborted === true) reject(toError(signal.reason))
-      else resolve()
-    }
-    const cancel = clock.setTimer(delayMs, end)
-    signal?.addEventListener('abort', end)
-  })
-}
-
-/**
- * Runs `round` after each pause. The round must not throw, unless its signal is aborted.
- *
- * @returns a function that resolves when the last round has ended.
- */
-export function repeat(
-  clock: Clock,
-  pauseMs: number,
-  round: (signal: AbortSignal) => Promise<void>,
-): () => Promise<void> {
-  const stopping = new AbortController()
-  const run = async (): Promise<never> => {
-    for (;;) {
-      await delay(clock, pauseMs, stopping.signal)
-      await round(stopping.signal)
-    }
-  }
-
-  const ended = run().catch((err: unknown) => {
-    if (!stopping.signal.aborted) throw err
-  })
-  return async () => {
-    stopping.abort()
-    await ended
   }
 }
