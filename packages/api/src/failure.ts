@@ -4,7 +4,7 @@
  * After 4xx, 501, 502, 503 and 507 nothing has changed. After 500 and 504 a write may have taken effect.
  */
 import type { RouteDefinition } from '@pinset/endpoints'
-import { errorClass, firstError, messageOf, NoLeaderError } from '@pinset/interface'
+import { errorClass, firstError, messageOf, NoLeaderError, NOT_PINNED_INDEX } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 /** A failed `write` may have taken effect, unless the error says otherwise. A `read` changes nothing. */
@@ -57,7 +57,7 @@ export class ConflictError extends errorClass('ConflictError', 'ERR_CONFLICT') {
   readonly modifiedIndex: number
 
   constructor(subject: CID | string, modifiedIndex: number) {
-    const now = modifiedIndex === 0 ? 'it is not pinned' : `its modified index is ${modifiedIndex}`
+    const now = modifiedIndex === NOT_PINNED_INDEX ? 'it is not pinned' : `its modified index is ${modifiedIndex}`
     super(`${subject.toString()} has changed since you read it: ${now}. Read it again, then decide`)
     this.modifiedIndex = modifiedIndex
   }

@@ -3,7 +3,7 @@
  * part of the pinset, a round lists all pins instead, which costs much less for each pin.
  */
 import { PIN_STATUS } from '@pinset/endpoints'
-import { CHECK_THE_CID, type GlobalPinInfo, ROUTING_IS_OFF } from '@pinset/interface'
+import { CHECK_THE_CID, type GlobalPinInfo, NO_ERROR, ROUTING_IS_OFF, UNNAMED } from '@pinset/interface'
 import { cidText, countCopies, countProgress, countText, isAllocatedTo } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -40,7 +40,7 @@ interface MissingPin {
 }
 
 const NOT_ASKED: MissingPin = {
-  name: '',
+  name: UNNAMED,
   copies: 0,
   bytes: 0,
   reason: 'not checked yet',
@@ -223,7 +223,7 @@ class ListWait {
     const isRemoved = lacking.some(({ status }) => status === 'unpinned')
     // The cluster may still shard a pin that does not fit, or move it.
     const mayFitLater = info.allocations.length > 0 && lacking.some(({ errorCode }) => errorCode === 'ERR_NO_SPACE')
-    const hasFailed = isRemoved || (!mayFitLater && lacking.every(({ error }) => error !== ''))
+    const hasFailed = isRemoved || (!mayFitLater && lacking.every(({ error }) => error !== NO_ERROR))
 
     const errors = new Set(lacking.map(({ error }) => withListAdvice(error)))
     // Without any copy, all peers usually have the same problem.

@@ -5,7 +5,7 @@
  * shows the error and waits on, because that peer tries again.
  */
 import type { AddedRoot } from '@pinset/client'
-import { type GlobalPinInfo, NotFoundError, type PeerInfo, type Pin } from '@pinset/interface'
+import { type GlobalPinInfo, NO_ERROR, NotFoundError, type PeerInfo, type Pin, UNNAMED } from '@pinset/interface'
 import {
   backoffMs,
   countCopies,
@@ -97,7 +97,7 @@ export async function waitForStatus(
   const { client } = context
   const timeout = options.timeoutMs === undefined ? undefined : AbortSignal.timeout(options.timeoutMs)
   const signal = timeout === undefined ? context.signal : AbortSignal.any([context.signal, timeout])
-  const label = name === '' ? cid.toString() : name
+  const label = name === UNNAMED ? cid.toString() : name
   const report = lineReporter(context)
   const createCheck =
     options.createCheck ?? (options.target === 'pinned' ? () => fullPeerCheck(context, label) : undefined)
@@ -142,7 +142,7 @@ export async function waitForStatus(
         )
       }
 
-      if (retries && info.peers.some(({ status, error }) => status !== 'cluster_error' && error !== '')) {
+      if (retries && info.peers.some(({ status, error }) => status !== 'cluster_error' && error !== NO_ERROR)) {
         retries = false
         await retryFailed(context, info, signal)
       }
@@ -196,7 +196,7 @@ async function findLeavingShard(
     const info = await read(shards[0])
     const { done, wanted } = progressOf(info, options)
     // A shard with a name still belongs to another pin.
-    if (info.name === '' && done < wanted) return info
+    if (info.name === UNNAMED && done < wanted) return info
   }
   return undefined
 }
@@ -271,7 +271,7 @@ function secondCopyCheck(context: Context, label: string): PollCheck {
   return (info, { done, wanted, blocks, bytes, errors }) => {
     const nowMs = performance.now()
     const healthy = info.peers.filter(
-      ({ peerId, status, error }) => isAllocatedTo(info, peerId) && status !== 'cluster_error' && error === '',
+      ({ peerId, status, error }) => isAllocatedTo(info, peerId) && status !== 'cluster_error' && error === NO_ERROR,
     )
 
     if (done > arrived.done || blocks > arrived.blocks || bytes > arrived.bytes) arrivedMs = nowMs

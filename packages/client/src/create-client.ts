@@ -19,6 +19,7 @@ import {
   NotFoundError,
   type Pin,
   type RequestResult,
+  UNNAMED,
 } from '@pinset/interface'
 import { isLoopback, splitList, take } from '@pinset/model'
 
@@ -228,12 +229,12 @@ function pinCalls(http: Http): PinCalls {
 function requestCalls(http: Http): RequestCalls {
   return {
     requests({ limit, ...filters } = {}) {
-      if (filters.name !== '') return http.lines(REST.requests, { ...filters, limit })
+      if (filters.name !== UNNAMED) return http.lines(REST.requests, { ...filters, limit })
 
       // For the API, an empty option is a missing one. So it sends the requests with a name too.
       const unnamed = async function* (): AsyncGenerator<ListedRequest> {
         for await (const request of http.lines(REST.requests, filters)) {
-          if (request.name === '') yield request
+          if (request.name === UNNAMED) yield request
         }
       }
       return take(unnamed(), limit)
@@ -241,7 +242,7 @@ function requestCalls(http: Http): RequestCalls {
     async *names({ after, ...filters } = {}) {
       if (filters.cids?.length === 0) return
 
-      const afterName = after && (after.name === '' ? after.cid.toString() : `${after.owner}/${after.name}`)
+      const afterName = after && (after.name === UNNAMED ? after.cid.toString() : `${after.owner}/${after.name}`)
       yield* http.lines(REST.names, { ...filters, afterName })
     },
     changeRequest: (id, change, options) =>

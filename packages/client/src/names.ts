@@ -5,7 +5,7 @@
  * read may use the name of another owner, if only one owner has this name. A change needs the option `owner` for that.
  */
 import { followOwner, toCid } from '@pinset/endpoints'
-import { type ListedRequest, NotFoundError, type ReadOptions } from '@pinset/interface'
+import { ADMIN_OWNER, type ListedRequest, NotFoundError, type ReadOptions } from '@pinset/interface'
 import { attempt, ownerToName } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -127,5 +127,5 @@ function describe(problem: NameProblem): string {
   const name = JSON.stringify(problem.name)
   if (problem.kind === 'name') return `no pin has the name or CID ${name}; names() lists the names`
   if (problem.kind === 'version') return `${name} has no version ${problem.version}; requests() lists its versions`
-  return `${name} belongs to others, such as ${ownerToName(problem.requests[0]?.owner ?? '')}; give the option owner`
+  return `${name} belongs to others, such as ${ownerToName(problem.requests[0]?.owner ?? ADMIN_OWNER)}; give the option owner`
 }

@@ -7,6 +7,8 @@ import {
   type GlobalPinInfo,
   type Member,
   messageOf,
+  NO_ERROR,
+  NO_REVISION,
   NoLeaderError,
   type PeerId,
   type PeerInfo,
@@ -108,8 +110,8 @@ function leaderOf({ consensus, advise }: ClusterComponents): PeerId {
 type Description = Omit<PeerInfo, 'id' | 'error' | 'rpcProtocol' | 'clusterPeers' | 'clusterPeersAddresses'> &
   Pick<PeerResponse, 'trackerError'>
 
-function infoOf(consensus: Consensus, id: PeerId, described: Description, error = ''): PeerInfo {
-  const { name, addresses, version, ipfs, ipfsError, storage, tags, gateway, pins, revision = 0 } = described
+function infoOf(consensus: Consensus, id: PeerId, described: Description, error = NO_ERROR): PeerInfo {
+  const { name, addresses, version, ipfs, ipfsError, storage, tags, gateway, pins, revision = NO_REVISION } = described
   const writeError = described.writeError ?? described.trackerError
   const description = { name, addresses, version, ipfs, ipfsError, storage, tags, pins, ...(gateway && { gateway }) }
 
@@ -117,7 +119,7 @@ function infoOf(consensus: Consensus, id: PeerId, described: Description, error 
   const clusterPeers = members.map(({ peerId }) => peerId)
   const clusterPeersAddresses = members.flatMap((member) => member.addresses)
 
-  const known = { ...(revision > 0 && { revision }), ...(writeError !== undefined && { writeError }) }
+  const known = { ...(revision !== NO_REVISION && { revision }), ...(writeError !== undefined && { writeError }) }
   return { ...description, ...known, id, error, rpcProtocol: PROTOCOLS.rpc, clusterPeers, clusterPeersAddresses }
 }
 
@@ -133,7 +135,7 @@ async function ask(
     .ask(member, options)
     .catch((reason: unknown) => ({ response: null, error: messageOf(reason) }))
 
-  const unknown = { ...member, version: '', ipfs: null, ipfsError: '', storage: null, tags: {}, pins: null }
+  const unknown = { ...member, version: '', ipfs: null, ipfsError: NO_ERROR, storage: null, tags: {}, pins: null }
   return infoOf(consensus, member.peerId, response ?? unknown, error)
 }
 
@@ -150,12 +152,12 @@ async function askNewcomer(
   const signal = AbortSignal.any([AbortSignal.timeout(waitMs), ...(options.signal ? [options.signal] : [])])
   for (;;) {
     const info = await ask(components, member, { signal })
-    if (info.error === '') return info
+    if (info.error === NO_ERROR) return info
 
     try {
       await sleep(NEWCOMER_PAUSE_MS, undefined, { signal })
     } catch {
-      return { ...info, ipfsError: 'not known yet: the peer is catching up', error: '' }
+      return { ...info, ipfsError: 'not known yet: the peer is catching up', error: NO_ERROR }
     }
   }
 }

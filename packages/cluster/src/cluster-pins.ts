@@ -20,10 +20,12 @@ import {
 import { IDENTITY, RAW } from '@pinset/dag'
 import {
   type AbortOptions,
+  ADMIN_OWNER,
   type Cluster,
   type ClusterPins,
   type ClusterVersions,
   type Consensus,
+  DEFAULT_FACTOR,
   type GateOptions,
   type GlobalPinInfo,
   IncompleteDagError,
@@ -178,7 +180,7 @@ function createWrites(
     undelete: (target, options) => undelete({ ...components, versions }, target, options),
     async setReplication(factors, options) {
       checkReplication(factors)
-      if (factors.min === 0 || factors.max === 0) {
+      if (factors.min === DEFAULT_FACTOR || factors.max === DEFAULT_FACTOR) {
         throw new InvalidRequestError('the replication factors must be from 1, or -1 for all peers')
       }
       checkEnoughPeers(consensus, factors.min, { countsAway: false })
@@ -277,9 +279,11 @@ async function withSize(
 
 /** Saves the report of a CID that contains its bytes. But a size would change the meaning of holders and of a quota. */
 function withInlineSize<Request extends PinRequest>(request: Request): Request {
-  const { cid, bytes, holders, owner } = request
+  const { cid, bytes, holders, owner = ADMIN_OWNER } = request
   if (cid.multihash.code !== IDENTITY || cid.code !== RAW) return request
-  return bytes === undefined && holders === undefined && !owner ? { ...request, bytes: cid.multihash.size } : request
+  return bytes === undefined && holders === undefined && owner === ADMIN_OWNER
+    ? { ...request, bytes: cid.multihash.size }
+    : request
 }
 
 /**
@@ -290,7 +294,7 @@ function withInlineSize<Request extends PinRequest>(request: Request): Request {
  */
 async function throwIfOverQuota(
   consensus: Pick<Consensus, 'state'>,
-  { cid, owner = '', bytes }: PinRequest,
+  { cid, owner = ADMIN_OWNER, bytes }: PinRequest,
   reason: string,
   { signal }: AbortOptions = {},
 ): Promise<void> {

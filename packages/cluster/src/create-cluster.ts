@@ -3,7 +3,7 @@
  * tracker and the IPFS node. While it runs, it also answers the requests of other members.
  */
 import { listRemoved } from '@pinset/catalog'
-import type { Cluster, Startable } from '@pinset/interface'
+import { type Cluster, NO_ERROR, type Startable } from '@pinset/interface'
 import { catchUp, withConnections } from '@pinset/members'
 import { DepartureCheck } from '@pinset/placement'
 import { changeDenyRules, clusterVisibility, readDenylist } from '@pinset/privacy'
@@ -35,7 +35,7 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
 
   const otherReports = (): typeof reports.current => reports.current.filter(({ peerId }) => peerId !== init.peerId)
   const findProblems = (): readonly Problem[] => {
-    const errors = { ipfsError: watch.error ?? '', writeError: watch.writeError, trackerError: tracker.error }
+    const errors = { ipfsError: watch.error ?? NO_ERROR, writeError: watch.writeError, trackerError: tracker.error }
     const own = { ...init, ...errors, pins: tracker.damage }
     const states = [own, ...otherReports()]
     return findIpfsProblems(states.map((each) => ({ ...each, ipfsPeerId: reports.get(each.peerId).node?.id })))

@@ -10,6 +10,7 @@ import {
   type FoundPins,
   type LeaderTask,
   type LogPinOptions,
+  NOT_PINNED_INDEX,
   type OwnedName,
   type PinDefaults,
   type PinLog,
@@ -133,7 +134,7 @@ export class PinsetConsensus
     const cid = cidOfRequestId(id)
     const { records, revision } = await this.find(cid === null ? [] : [cid], { signal })
     const found = requestWithId(records[0], id)
-    const modifiedIndex = records[0]?.modifiedIndex ?? 0
+    const modifiedIndex = records[0]?.modifiedIndex ?? NOT_PINNED_INDEX
     if (found === undefined || modifiedIndex !== ifModifiedIndex) {
       return { outcome: { kind: 'conflict', modifiedIndex }, revision }
     }

@@ -1,4 +1,11 @@
-import { type ExportedRequest, INTERNAL_OWNER, type NameSettings, type PinRecord, SHARD_OWNER } from '@pinset/interface'
+import {
+  type ExportedRequest,
+  INTERNAL_OWNER,
+  type NameSettings,
+  type PinRecord,
+  SHARD_OWNER,
+  UNNUMBERED,
+} from '@pinset/interface'
 import { allocationsOf, listedSettings, nameKey, toPlacement } from '@pinset/model'
 import * as z from 'zod/mini'
 
@@ -35,7 +42,7 @@ export const EXPORTED_REQUEST: Json<ExportedRequest> = {
       unknown
     >
     json['owner'] = request.owner
-    if (request.version !== 0) json['version'] = request.version
+    if (request.version !== UNNUMBERED) json['version'] = request.version
     if (request.nameSettings !== undefined) json['name_settings'] = NAME_SETTINGS.write(request.nameSettings)
     if (request.isPartial) json['partial'] = true
     if (request.successor !== undefined) json['successor'] = request.successor

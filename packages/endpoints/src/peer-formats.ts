@@ -2,7 +2,7 @@
  * The JSON of peers and their metrics, as in `api/types.go` of IPFS Cluster. "Addition" means that IPFS Cluster does
  * not have this.
  */
-import { type PeerInfo, PIN_STATUSES, type Traffic } from '@pinset/interface'
+import { NO_ERROR, type PeerInfo, PIN_STATUSES, type Traffic } from '@pinset/interface'
 import * as z from 'zod/mini'
 
 import { claimedBytes, integer, nanoseconds, peerId, peerIds, text, textRecord, texts, unixTime } from './fields.ts'
@@ -20,7 +20,7 @@ const PEER_FIELDS = renamed(
     version: text,
     rpc_protocol_version: ['rpcProtocol', text],
     error: text,
-    ipfs: z.prefault(IPFS_NODE, { id: '', addresses: [], error: '' }),
+    ipfs: z.prefault(IPFS_NODE, { id: '', addresses: [], error: NO_ERROR }),
     peername: ['name', text],
     /** Addition: true if the IPFS node keeps nothing private, as a Kubo does. Otherwise missing. */
     serves_everybody: optional(z.boolean()),

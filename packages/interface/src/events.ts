@@ -38,10 +38,10 @@ export type PinsetChange = {
 interface StatusChange {
   readonly peerId: PeerId
   readonly cid: CID
-  /** Empty if the pin has no name or was removed. */
+  /** `UNNAMED` if the pin has no name or was removed. */
   readonly name: string
   readonly status: PinStatus
-  /** Why it failed, or why no data comes. Otherwise empty. */
+  /** Why it failed, or why no data comes. Otherwise `NO_ERROR`. */
   readonly error: string
   /** Only while content arrives. */
   readonly progress?: PinProgress

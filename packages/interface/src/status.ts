@@ -169,7 +169,7 @@ export interface PinInfo {
   readonly status: PinStatus
   /** When the pin got this status, in Unix milliseconds. */
   readonly timestampMs: number
-  /** Empty unless the status is an error. */
+  /** `NO_ERROR` unless the status is an error. */
   readonly error: string
   /** Missing if the error has no code. A newer peer may have further codes. */
   readonly errorCode?: PinErrorCode | (string & {})
@@ -215,3 +215,9 @@ export interface GlobalPinInfo {
   /** The revision of the pinset that was read. Only known on the peer that has read it. */
   readonly revision?: number
 }
+
+/** The `error` of a status or a report, if nothing has failed. IPFS Cluster's JSON has the same value. */
+export const NO_ERROR = ''
+
+/** The `problem` of a background task that works. */
+export const NO_PROBLEM = ''

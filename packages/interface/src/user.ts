@@ -39,7 +39,10 @@ export const SIGN_IN_FRAGMENT = '#token='
 export interface User {
   readonly name: string
   readonly scope: Scope
-  /** The owner of the pins that this user makes. Several users can have the same owner. Empty: the administrators. */
+  /**
+   * The owner of the pins that this user makes. Several users can have the same owner. `ADMIN_OWNER`: the
+   * administrators.
+   */
   readonly owner: string
   readonly createdMs: number
   /** The token is refused from this time on, by the clock of the peer that gets it. Null: never. */

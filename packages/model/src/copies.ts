@@ -2,7 +2,14 @@
  * The one answer to "how many copies are there?". A copy is complete content on one IPFS node, so peers that share a
  * node have one copy together.
  */
-import type { Copy, GlobalPinInfo, PinCounts, PinInfo, PinStatus } from '@pinset/interface'
+import {
+  type Copy,
+  type GlobalPinInfo,
+  NO_ERROR,
+  type PinCounts,
+  type PinInfo,
+  type PinStatus,
+} from '@pinset/interface'
 
 import { sumBy } from './collections/lists.ts'
 import { nameOf } from './members.ts'
@@ -69,7 +76,7 @@ export function hasCopy({
 }: Pick<PinInfo, 'status' | 'attemptCount' | 'error' | 'copy'>): boolean {
   if (copy !== undefined) return copy.state === 'complete'
   // Peers of IPFS Cluster send only the status.
-  return status === 'pinned' || (status === 'unpin_queued' && attemptCount > 0 && error === '')
+  return status === 'pinned' || (status === 'unpin_queued' && attemptCount > 0 && error === NO_ERROR)
 }
 
 /** The number of copies that these peers can have together. */

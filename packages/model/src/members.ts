@@ -1,5 +1,5 @@
 /** Names and rights of peers, users and invitations. */
-import { LOCAL_USER, type NewUser, type Permission, type Scope } from '@pinset/interface'
+import { ADMIN_OWNER, LOCAL_USER, type NewUser, type Permission, type Scope } from '@pinset/interface'
 
 /** How people know this peer: by its name, or by its id if it has none. */
 export function nameOf(
@@ -29,16 +29,16 @@ export function seesAllOwners(scope: Scope): boolean {
  * The owner that people mean with this name. They call the administrators `local`; the cluster stores an empty text.
  */
 export function nameToOwner(name: string): string {
-  return name === LOCAL_USER ? '' : name
+  return name === LOCAL_USER ? ADMIN_OWNER : name
 }
 
 /** The reverse of `nameToOwner`. */
 export function ownerToName(owner: string): string {
-  return owner === '' ? LOCAL_USER : owner
+  return owner === ADMIN_OWNER ? LOCAL_USER : owner
 }
 
 /** Whether the pins of this owner belong to a feature of the cluster. No user can have such an owner. */
-export function isReservedOwner(owner = ''): boolean {
+export function isReservedOwner(owner = ADMIN_OWNER): boolean {
   return owner.includes(':')
 }
 

@@ -2,6 +2,7 @@
 import { sha256 } from '@noble/hashes/sha2.js'
 import { bytesToHex, utf8ToBytes } from '@noble/hashes/utils.js'
 import {
+  ALL_PEERS,
   type IndexedRequest,
   type Pin,
   PIN_LIMITS,
@@ -53,7 +54,7 @@ export function mergeRequests(requests: readonly StoredRequest[], placed: Pick<P
     pinUpdate: options.pinUpdate,
     origins: options.origins,
     placement:
-      options.replicationFactorMax === -1 && placed.placement.kind === 'peers'
+      options.replicationFactorMax === ALL_PEERS && placed.placement.kind === 'peers'
         ? { kind: 'everywhere' }
         : placed.placement,
     timestampMs: requests.reduce((latestMs, { createdMs }) => Math.max(latestMs, createdMs), 0),
@@ -68,7 +69,7 @@ export function mergeRequests(requests: readonly StoredRequest[], placed: Pick<P
 }
 
 function stronger(earlier: PinOptions, later: PinOptions): PinOptions {
-  const factor = (a: number, b: number): number => (a === -1 || b === -1 ? -1 : Math.max(a, b))
+  const factor = (a: number, b: number): number => (a === ALL_PEERS || b === ALL_PEERS ? ALL_PEERS : Math.max(a, b))
   const [a, b] = [earlier.expireAtMs, later.expireAtMs]
   return {
     name: later.name || earlier.name,

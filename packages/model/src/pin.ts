@@ -1,12 +1,14 @@
 /** Compares pins, and finds their peers. */
-import type {
-  GlobalPinInfo,
-  PeerId,
-  Pin,
-  PinOptions,
-  Placement,
-  ReplicationFactors,
-  Visibility,
+import {
+  ALL_PEERS,
+  DEFAULT_FACTOR,
+  type GlobalPinInfo,
+  type PeerId,
+  type Pin,
+  type PinOptions,
+  type Placement,
+  type ReplicationFactors,
+  type Visibility,
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
@@ -105,7 +107,8 @@ export function withFactors(
   let min = given.replicationFactorMin || present.replicationFactorMin
   let max = given.replicationFactorMax || present.replicationFactorMax
 
-  const fits = min === 0 || max === 0 || ((min === -1) === (max === -1) && min <= max)
+  const fits =
+    min === DEFAULT_FACTOR || max === DEFAULT_FACTOR || ((min === ALL_PEERS) === (max === ALL_PEERS) && min <= max)
   if (!fits && !given.replicationFactorMin) min = max
   else if (!fits && !given.replicationFactorMax) max = min
   return { replicationFactorMin: min, replicationFactorMax: max }

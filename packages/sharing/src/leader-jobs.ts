@@ -5,7 +5,15 @@
  * The results are not in the log. The other members copy them from the leader, so they outlast a change of the leader.
  */
 import type { ExtensionHost } from '@pinset/consensus/internal'
-import type { Consensus, Logger, PeerId, Rpc, RpcMethod, Startable } from '@pinset/interface'
+import {
+  type Consensus,
+  type Logger,
+  NO_PROBLEM,
+  type PeerId,
+  type Rpc,
+  type RpcMethod,
+  type Startable,
+} from '@pinset/interface'
 import { field } from '@pinset/protocol'
 import type { Table } from '@pinset/replica'
 import { Worker } from '@pinset/resources'
@@ -99,7 +107,9 @@ export class LeaderJobs implements Startable {
   /** Returns the last result for this revision of a row. Before the first round, it has no success and no problem. */
   findResult({ name, revision }: Pick<Result, 'name' | 'revision'>): Result {
     const found = this.#results.get(name)
-    return found?.revision === revision ? found : { name, revision, lastSuccessMs: null, nextMs: 0, problem: '' }
+    return found?.revision === revision
+      ? found
+      : { name, revision, lastSuccessMs: null, nextMs: 0, problem: NO_PROBLEM }
   }
 
   /** Starts and stops jobs, or copies the results from the leader. Returns the pause before the next round. */

@@ -1,5 +1,12 @@
 /** Turns what the tracker knows about a CID into its status and the state of its copy. */
-import type { CompleteCopy, Copy, Pin, PinErrorCode, PinProgress } from '@pinset/interface'
+import {
+  type CompleteCopy,
+  type Copy,
+  NO_ERROR,
+  type Pin,
+  type PinErrorCode,
+  type PinProgress,
+} from '@pinset/interface'
 import type { PinInfoResponse } from '@pinset/members'
 
 import { desiredOf, isComplete, isKeptWhole, type KnownCopy, statusOf } from './machine/copy-row.ts'
@@ -40,7 +47,13 @@ export function describePin(facts: Facts, context: StatusContext): PinInfoRespon
   const { row, attempt, pin, isWanted, isNew } = facts
   const work = row === undefined || statusOf(row) === 'pinned' ? undefined : row
   const timestampMs = work?.sinceMs ?? pin?.timestampMs ?? Date.now()
-  const response = { timestampMs, error: '', attemptCount: work?.attempts ?? 0, ipfsPeerId: '', ipfsAddresses: [] }
+  const response = {
+    timestampMs,
+    error: NO_ERROR,
+    attemptCount: work?.attempts ?? 0,
+    ipfsPeerId: '',
+    ipfsAddresses: [],
+  }
   if (context.problem !== null && (row !== undefined || isWanted)) {
     return { ...response, status: isWanted ? 'pin_error' : 'unpin_error', error: context.problem }
   }

@@ -66,7 +66,7 @@ export const nameMutants: readonly Mutant[] = [
   {
     id: 'content-names-first-retention-covers-imports',
     file: 'packages/catalog/src/versions/retention.ts',
-    find: 'request.version === 0 &&',
+    find: 'request.version === UNNUMBERED &&',
     replace: 'false &&',
     harm: 'The first nightly upload removes imported pins.',
     test: { file, name: 'first retention' },

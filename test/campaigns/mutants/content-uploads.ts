@@ -90,7 +90,7 @@ export const uploadMutants: readonly Mutant[] = [
   {
     id: 'content-removed-ignores-the-retention',
     file: UNDELETE,
-    find: 'if (keep === 0) return',
+    find: 'if (keep === KEEP_ALL) return',
     replace: 'if (keep >= 0) return',
     harm: 'The next upload removes more than one version.',
     test: { file: REMOVED, name: 'pushes out no version' },

@@ -2,17 +2,18 @@
  * Counts the pins of one owner by their status. The peers have counters only for the whole pinset. So this reads the
  * status of the unfinished pins, and counts the other pins by their allocations.
  */
-import type {
-  AbortOptions,
-  Cluster,
-  CopyCounts,
-  GlobalPinInfo,
-  PeerId,
-  PeerInfo,
-  PinCounts,
-  PinInfo,
-  PinStatusOptions,
-  StatusFilter,
+import {
+  type AbortOptions,
+  type Cluster,
+  type CopyCounts,
+  type GlobalPinInfo,
+  NO_ERROR,
+  type PeerId,
+  type PeerInfo,
+  type PinCounts,
+  type PinInfo,
+  type PinStatusOptions,
+  type StatusFilter,
 } from '@pinset/interface'
 import {
   allocationsOf,
@@ -230,7 +231,7 @@ async function* unfinishedStatuses(
 function finishedOn({ id, name, ipfs, pins }: PeerInfo, allocations: readonly PeerId[]): PinInfo {
   const own = isAllocatedTo({ allocations }, id) ? 'pinned' : 'remote'
   const node = { peerId: id, peerName: name, ipfsPeerId: ipfs?.id ?? '', ipfsAddresses: [] }
-  const details = { timestampMs: 0, error: '', attemptCount: 0, priorityPin: false }
+  const details = { timestampMs: 0, error: NO_ERROR, attemptCount: 0, priorityPin: false }
   return { ...node, ...details, status: pins === null ? 'cluster_error' : own }
 }
 

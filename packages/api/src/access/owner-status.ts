@@ -1,5 +1,13 @@
 /** The status of the pins of one owner. */
-import type { Cluster, GlobalPinInfo, PeerInfo, PinStatusOptions, StatusFilter } from '@pinset/interface'
+import {
+  type Cluster,
+  type GlobalPinInfo,
+  NO_ERROR,
+  type PeerInfo,
+  type PinStatusOptions,
+  type StatusFilter,
+  UNNAMED,
+} from '@pinset/interface'
 import { allocationsOf, countStatuses, inBatches } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -140,9 +148,9 @@ async function narrowToOwner(
 function describeUnpinned({ cluster }: Owned, cid: CID, { local = false }: PinStatusOptions): GlobalPinInfo {
   const { members, peerId: self, appliedIndex: revision } = cluster.clusterStatus()
   const nowMs = Date.now()
-  const nothing = { ipfsPeerId: '', ipfsAddresses: [], error: '', attemptCount: 0, priorityPin: false }
+  const nothing = { ipfsPeerId: '', ipfsAddresses: [], error: NO_ERROR, attemptCount: 0, priorityPin: false }
   const absent = { ...nothing, status: 'unpinned', timestampMs: nowMs } as const
   const asked = members.filter(({ peerId }) => !local || peerId === self)
   const peers = asked.map(({ peerId, name }) => ({ ...absent, peerId, peerName: name }))
-  return { cid, name: '', allocations: [], origins: [], createdMs: nowMs, metadata: {}, peers, revision }
+  return { cid, name: UNNAMED, allocations: [], origins: [], createdMs: nowMs, metadata: {}, peers, revision }
 }

@@ -1,5 +1,12 @@
 /** The writes of one owner. They never change the requests of another owner. */
-import type { ClusterPins, Committed, PinOutcome, PinRequest, WriteOptions } from '@pinset/interface'
+import {
+  type ClusterPins,
+  type Committed,
+  NOT_PINNED_INDEX,
+  type PinOutcome,
+  type PinRequest,
+  type WriteOptions,
+} from '@pinset/interface'
 import { ownedBy } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -48,6 +55,7 @@ export async function writeIf<Options extends WriteOptions, Outcome extends { re
   const { records, revision } = await cluster.find([cid], { consistency: 'linearizable', signal })
   const [record] = records
   const hasOnlyOtherOwners = record !== undefined && ownedBy(record, owner) === undefined
-  if (hasOnlyOtherOwners && ifModifiedIndex !== 0) return { outcome: { kind: 'conflict', modifiedIndex: 0 }, revision }
+  if (hasOnlyOtherOwners && ifModifiedIndex !== NOT_PINNED_INDEX)
+    return { outcome: { kind: 'conflict', modifiedIndex: NOT_PINNED_INDEX }, revision }
   return await write(hasOnlyOtherOwners ? { ...options, ifModifiedIndex: record.modifiedIndex } : options)
 }

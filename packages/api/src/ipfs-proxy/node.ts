@@ -2,7 +2,7 @@
  * The commands `repo/stat` and `repo/gc` for all IPFS nodes of the cluster, and `id` and `version` if there is no Kubo
  * to answer them.
  */
-import { type Cluster, InvalidRequestError, IpfsError } from '@pinset/interface'
+import { type Cluster, InvalidRequestError, IpfsError, NO_ERROR } from '@pinset/interface'
 import { parseMultihash, sumBy } from '@pinset/model'
 
 import { json } from '../endpoint.ts'
@@ -49,7 +49,7 @@ export const NODE_HANDLERS: CommandHandlers<'id' | 'version' | 'repo/stat' | 're
 /** At most 1000 CIDs for each peer, see `PeerGarbage`. */
 async function* collectGarbage(cluster: Cluster, isSilent: boolean, signal: AbortSignal): AsyncGenerator {
   for (const { cids, peerName, error } of await cluster.collectGarbage({ signal })) {
-    if (error !== '') yield { Error: `${peerName}: ${error}` }
+    if (error !== NO_ERROR) yield { Error: `${peerName}: ${error}` }
     if (!isSilent) {
       for (const cid of cids) yield { Key: { '/': cid.toString() } }
     }

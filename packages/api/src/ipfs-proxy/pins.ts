@@ -1,5 +1,12 @@
 /** The commands `pin/add`, `pin/rm`, `pin/update` and `pin/ls`, with the messages of Kubo. */
-import { DEFAULT_PIN_OPTIONS, InvalidRequestError, type Pin, type PinRecord, RefusedError } from '@pinset/interface'
+import {
+  DEFAULT_PIN_OPTIONS,
+  InvalidRequestError,
+  type Pin,
+  type PinRecord,
+  RefusedError,
+  UNNAMED,
+} from '@pinset/interface'
 import { newestRequest, ownedBy, retryOnConflict } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -14,7 +21,7 @@ const PIECE_CHARACTERS = 65_536
 
 export const PIN_HANDLERS: CommandHandlers<'pin/add' | 'pin/rm' | 'pin/update' | 'pin/ls'> = {
   async 'pin/add'(call) {
-    const { recursive = true, name = '' } = call.query
+    const { recursive = true, name = UNNAMED } = call.query
     const mode = recursive ? 'recursive' : 'direct'
     const cids = checkNotEmpty(await cidsOf(call))
     for (const cid of cids) await keepPin(cid, { mode, name }, call)
@@ -46,7 +53,7 @@ export const PIN_HANDLERS: CommandHandlers<'pin/add' | 'pin/rm' | 'pin/update' |
 
     const { cluster, actor, owner, signal } = call
     const old = await recordOf(call, from, owner)
-    const name = newestRequest(old, (request) => request.name !== '')?.name ?? ''
+    const name = newestRequest(old, (request) => request.name !== UNNAMED)?.name ?? UNNAMED
 
     // The old content stays under its other names.
     const requests = old?.requests.filter((each) => each.successor === undefined && [name, ''].includes(each.name))
@@ -150,7 +157,7 @@ type Pins = AsyncIterable<Pin> | Iterable<Pin>
 
 async function* pinsToLines(pins: Pins, names: boolean, format: FormatCid): AsyncGenerator {
   for await (const pin of pins) {
-    yield { Cid: format(pin.cid), ...(names && pin.name !== '' ? { Name: pin.name } : {}), Type: pin.mode }
+    yield { Cid: format(pin.cid), ...(names && pin.name !== UNNAMED ? { Name: pin.name } : {}), Type: pin.mode }
   }
 }
 
@@ -159,7 +166,7 @@ async function* pinsToObject(pins: Pins, names: boolean, format: FormatCid): Asy
   let text = '{"Keys":{'
   let separator = ''
   for await (const pin of pins) {
-    text += `${separator}"${format(pin.cid)}":${JSON.stringify({ Type: pin.mode, Name: names ? pin.name : '' })}`
+    text += `${separator}"${format(pin.cid)}":${JSON.stringify({ Type: pin.mode, Name: names ? pin.name : UNNAMED })}`
     separator = ','
     if (text.length < PIECE_CHARACTERS) continue
 

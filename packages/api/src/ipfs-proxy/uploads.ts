@@ -1,7 +1,7 @@
 /** The commands `add` and `dag/import`. What they add is pinned in the cluster. */
 import { carHeader, splitCar } from '@pinset/dag'
 import { chosenUnixfsOptions } from '@pinset/endpoints'
-import { type AddEntry, type AddOptions, InvalidRequestError } from '@pinset/interface'
+import { type AddEntry, type AddOptions, InvalidRequestError, UNNAMED } from '@pinset/interface'
 
 import { storeUpload } from '../rest/content.ts'
 import { checkCanPinFiles } from '../rest/readiness.ts'
@@ -15,7 +15,7 @@ import { withProgress } from './progress.ts'
  * Files without a name, such as the standard input of `ipfs`, get this path with a number. Their name in the response
  * is their CID.
  */
-const UNNAMED = /^unnamed file \(\d+\)$/u
+const UNNAMED_FILE = /^unnamed file \(\d+\)$/u
 
 export const UPLOAD_HANDLERS: CommandHandlers<'add' | 'dag/import'> = {
   add(call) {
@@ -83,10 +83,10 @@ async function* addFiles(call: CommandCall<'add'>, onProgress: AddOptions['onPro
     onlyHash,
     isOneVersion: Boolean(name),
     versionOf: { owner: call.owner, name },
-    pin: pin ? { owner: call.owner, name: name ?? '' } : undefined,
+    pin: pin ? { owner: call.owner, name: name ?? UNNAMED } : undefined,
     signal,
     ...(onProgress && {
-      onProgress: (path: string, bytes: number) => onProgress(UNNAMED.test(path) ? '' : path, bytes),
+      onProgress: (path: string, bytes: number) => onProgress(UNNAMED_FILE.test(path) ? '' : path, bytes),
     }),
   }
 
@@ -100,17 +100,17 @@ async function* addFiles(call: CommandCall<'add'>, onProgress: AddOptions['onPro
       await pinRoot(root, { path, placement })
     }
     if (query.silent !== true) {
-      yield { Name: UNNAMED.test(path) ? cid.toString() : path, Hash: call.formatCid(cid), Size: String(dagBytes) }
+      yield { Name: UNNAMED_FILE.test(path) ? cid.toString() : path, Hash: call.formatCid(cid), Size: String(dagBytes) }
     }
   }
 }
 
 /** Returns the path as the name of the pin, unless this name has settings: it may belong to another folder. */
 async function nameFromPath(path: string, { cluster, owner, signal }: CommandCall<'add'>): Promise<string> {
-  if (UNNAMED.test(path) || path === '') return ''
+  if (UNNAMED_FILE.test(path) || path === '') return ''
 
   const name = path.toWellFormed()
   await using view = await cluster.state({ consistency: 'linearizable', signal })
   const [settings] = await view.settings([{ owner, name }])
-  return settings === undefined ? name : ''
+  return settings === undefined ? name : UNNAMED
 }

@@ -5,15 +5,16 @@
  * also stays pinned while a new or repaired peer fetches its copy.
  */
 import type { RequestStatus } from '@pinset/endpoints'
-import type {
-  Cluster,
-  GlobalPinInfo,
-  IndexedRequest,
-  PeerId,
-  PeerInfo,
-  Pin,
-  PinInfo,
-  PinStatus,
+import {
+  type Cluster,
+  type GlobalPinInfo,
+  type IndexedRequest,
+  NO_ERROR,
+  type PeerId,
+  type PeerInfo,
+  type Pin,
+  type PinInfo,
+  type PinStatus,
 } from '@pinset/interface'
 import {
   allocationsOf,
@@ -63,7 +64,7 @@ function isFullSinceRecently({ errorCode, attemptCount }: PinInfo): boolean {
 export function detailsOf(info: GlobalPinInfo): string {
   const { complete, wanted } = countCopies(info)
   const problems = allocatedPeersOf(info)
-    .filter(({ error }) => error !== '')
+    .filter(({ error }) => error !== NO_ERROR)
     .map(({ peerName, error }) => `; ${peerName}: ${error}`)
   return `${info.shards ? 'each shard is ' : ''}pinned on ${complete} of ${wanted} peers${problems.join('')}`
 }

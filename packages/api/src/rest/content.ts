@@ -64,7 +64,7 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
         uploadId: query.uploadId,
         versionOf: pinOptions,
         pin: noPin && query.uploadId === undefined ? undefined : pinOptions,
-        shardBytes: query.shard === true ? (query.shardSize ?? 0) : undefined,
+        shardBytes: query.shard === true ? query.shardSize || 'auto' : undefined,
         onProtected: pinRoot.onProtected,
         signal: call.signal,
       }

@@ -1,6 +1,6 @@
 /** Handlers for `ipfs-cluster-ctl health`. */
 import type { HEALTH, MonitorMetric } from '@pinset/endpoints'
-import { NotFoundError, type PeerId, type PeerInfo } from '@pinset/interface'
+import { NO_ERROR, NotFoundError, type PeerId, type PeerInfo } from '@pinset/interface'
 
 import { type Handlers, json } from '../endpoint.ts'
 
@@ -57,7 +57,7 @@ export const HEALTH_HANDLERS: Handlers<typeof HEALTH> = {
     if (read === undefined) throw new NotFoundError(`the metrics are ${[...METRICS.keys(), `${TAG}NAME`].join(', ')}`)
 
     const toMetric = (info: PeerInfo): MonitorMetric =>
-      metricOf(name, info.id, info.error === '' ? read(info) : null, Date.now())
+      metricOf(name, info.id, info.error === NO_ERROR ? read(info) : null, Date.now())
     return json(await Array.fromAsync(cluster.peers({ signal }), toMetric))
   },
 }

@@ -9,6 +9,7 @@ import {
   PIN_LIMITS,
   type PinRequest,
   type PinWriteOptions,
+  UNNUMBERED,
   type WriteOptions,
 } from '@pinset/interface'
 import { awaitsProvenance, findSettings, requestIdOf, visibilityOf } from '@pinset/model'
@@ -134,7 +135,7 @@ async function pin(cid: CID, call: PinCall): Promise<ApiResponse<Pin>> {
   return json(outcome.pin, committed, {
     'x-pinset-modified-index': String(outcome.modifiedIndex),
     'x-pinset-request': requestIdOf(outcome.request),
-    ...(outcome.request.version !== 0 && { 'x-pinset-version': String(outcome.request.version) }),
+    ...(outcome.request.version !== UNNUMBERED && { 'x-pinset-version': String(outcome.request.version) }),
   })
 }
 

@@ -8,7 +8,7 @@ import {
   type REQUESTS,
   type VERSION_OPTIONS,
 } from '@pinset/endpoints'
-import { InvalidRequestError, type VersionRequest } from '@pinset/interface'
+import { InvalidRequestError, UNNAMED, type VersionRequest } from '@pinset/interface'
 import { listNames, listRequests, type NameFilter, namesOf, take, toListedRequest } from '@pinset/model'
 
 import { checkOwner } from '../access/owner-view.ts'
@@ -63,19 +63,19 @@ export const REQUEST_HANDLERS: Handlers<typeof REQUESTS> = {
   },
 
   prune(call) {
-    const { name = '', keep = 1, dryRun } = call.query
+    const { name = UNNAMED, keep = 1, dryRun } = call.query
     const target = { owner: call.query.owner ?? call.owner, name, keep, dryRun }
     return lines(call.cluster.prune(target, { actor: call.actor, signal: call.signal }))
   },
 
   async rename(call) {
-    const { name = '', to = '' } = call.query
+    const { name = UNNAMED, to = UNNAMED } = call.query
     const target = { owner: call.query.owner ?? call.owner, name, to }
     return done(await call.cluster.rename(target, { actor: call.actor, signal: call.signal }))
   },
 
   async rollback(call) {
-    const { name = '', version, ifNewest } = call.query
+    const { name = UNNAMED, version, ifNewest } = call.query
     const target = { owner: call.query.owner ?? call.owner, name, version, ifNewest }
     const committed = await call.cluster.rollback(target, { actor: call.actor, signal: call.signal })
     const added = pinnedOrThrow(committed.outcome, JSON.stringify(name))

@@ -1,6 +1,16 @@
 /** Sums the sizes of pins. The sums by owner and by peer come from counters in the pinset. */
 import type { USAGE } from '@pinset/endpoints'
-import type { Cluster, IndexedRequest, IpfsStorage, Pin, PinRecord, PinsetView, Usage } from '@pinset/interface'
+import {
+  ALL_PEERS,
+  type Cluster,
+  type IndexedRequest,
+  type IpfsStorage,
+  type Pin,
+  type PinRecord,
+  type PinsetView,
+  UNNAMED,
+  type Usage,
+} from '@pinset/interface'
 import { cidText, inBatches, isAllocatedTo, ownedBy } from '@pinset/model'
 
 import type { Call, Handlers } from '../endpoint.ts'
@@ -70,7 +80,7 @@ async function* byName(view: PinsetView, { signal }: Caller): AsyncGenerator<Usa
   if (line !== undefined) yield line
 
   for (const [owner, sum] of unnamed) {
-    if (sum.pins > 0) yield { name: '', owner, ...sum }
+    if (sum.pins > 0) yield { name: UNNAMED, owner, ...sum }
   }
 }
 
@@ -80,7 +90,7 @@ function subtractNamed(sum: Sum, { owner, name, createdMs }: IndexedRequest, rec
 
   const first = record?.requests.find((request) => request.owner === owner)
   const own = first?.name === name && first.createdMs === createdMs ? ownedBy(record, owner) : undefined
-  if (own === undefined || own.requests.some((request) => request.name === '')) return
+  if (own === undefined || own.requests.some((request) => request.name === UNNAMED)) return
 
   if (own.pin.bytes === undefined) sum.unknownSizes -= 1
   else sum.bytes = Math.max(0, sum.bytes - own.pin.bytes)
@@ -113,7 +123,7 @@ async function byPeer(view: PinsetView, cluster: Cluster, caller: Caller): Promi
   // The sums above have each sharded pin on all peers.
   const { signal } = caller
   for await (const { pin } of view.pins({ select: { by: 'sharded' }, signal })) {
-    if (pin.bytes === undefined || pin.replicationFactorMax === -1) continue
+    if (pin.bytes === undefined || pin.replicationFactorMax === ALL_PEERS) continue
 
     const { shards } = await cluster.status(pin.cid, { local: true, signal })
     for (const line of lines) {

@@ -2,7 +2,7 @@
  * Registers the endpoints of an API as Fastify routes. Their declarations in `@pinset/endpoints` validate the requests.
  */
 import { PATH_PARAMETERS, type RouteDefinition } from '@pinset/endpoints'
-import { type Cluster, LOCAL_USER, type Logger, NotFoundError, type ReadOptions } from '@pinset/interface'
+import { ADMIN_OWNER, type Cluster, LOCAL_USER, type Logger, NotFoundError, type ReadOptions } from '@pinset/interface'
 import { checkNotOnHold, seesAllOwners } from '@pinset/model'
 import { SOURCE_READER } from '@pinset/sources'
 import type { FastifyRequest, RouteOptions } from 'fastify'
@@ -89,7 +89,7 @@ function readCall(request: FastifyRequest, route: RouteDefinition, options: Opti
   const { cluster, definition } = options
   const { user } = request
   const scope = user?.scope ?? SCOPE_WITHOUT_TOKEN
-  const owner = user?.owner ?? ''
+  const owner = user?.owner ?? ADMIN_OWNER
   const onlyOwner = user === null || seesAllOwners(scope) ? undefined : owner
   const { text = '' } = request.query as { readonly text?: string }
   const query = parseQuery(text, route, route.forPages ?? definition.ignoresUnknownOptions ?? false)

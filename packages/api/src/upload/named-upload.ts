@@ -1,5 +1,5 @@
 /** An upload with a name is one version. */
-import { type AddedEntry, InvalidRequestError } from '@pinset/interface'
+import { type AddedEntry, ADMIN_OWNER, InvalidRequestError, UNNAMED } from '@pinset/interface'
 import { findRequests, take } from '@pinset/model'
 
 import type { Call } from '../endpoint.ts'
@@ -42,10 +42,10 @@ export async function* withOneRoot(entries: AsyncIterable<Uploaded>): AsyncGener
 /** For `AddOptions.expectedBytes`. The body may repeat all blocks of the newest version, and these need no space. */
 export async function estimateNewBytes(
   { cluster, headers, signal }: Pick<Call, 'cluster' | 'headers' | 'signal'>,
-  { owner = '', name = '' }: UploadName,
+  { owner = ADMIN_OWNER, name = UNNAMED }: UploadName,
 ): Promise<number | undefined> {
   const bodyBytes = Number(headers['content-length']) || undefined
-  if (bodyBytes === undefined || name === '') return bodyBytes
+  if (bodyBytes === undefined || name === UNNAMED) return bodyBytes
 
   await using view = await cluster.state({ consistency: 'local', signal })
   const entries = await Array.fromAsync(take(view.requests({ by: 'name', owner, name }, { signal }), 1))

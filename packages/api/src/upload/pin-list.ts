@@ -13,6 +13,7 @@ import {
   type ListedPin,
   LOCAL_USER,
   messageOf,
+  NO_REVISION,
   type PinListProgress,
   type PinOptions,
 } from '@pinset/interface'
@@ -126,7 +127,7 @@ export async function* pinList(
 
 /** Collects the refused and the skipped lines for the next report. */
 class ProgressReports {
-  totals: Omit<PinListProgress, 'refused' | 'skipped'> = { recorded: 0, changed: 0, revision: 0 }
+  totals: Omit<PinListProgress, 'refused' | 'skipped'> = { recorded: 0, changed: 0, revision: NO_REVISION }
   /** The number of refused lines in the whole list. */
   refusedCount = 0
   /** Whether a line was refused or skipped since the last report. */

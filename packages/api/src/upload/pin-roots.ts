@@ -1,6 +1,13 @@
 /** Pins the roots of an upload. Each is a new version of its name. */
 import type { AddedRoot } from '@pinset/endpoints'
-import type { AddedEntry, PeerId, Pin, VersionRequest, VersionWriteOptions } from '@pinset/interface'
+import {
+  type AddedEntry,
+  ALL_PEERS,
+  type PeerId,
+  type Pin,
+  type VersionRequest,
+  type VersionWriteOptions,
+} from '@pinset/interface'
 import { requestIdOf } from '@pinset/model'
 
 import type { Call } from '../endpoint.ts'
@@ -32,7 +39,7 @@ export function createRootPinner(call: Pick<Call, 'cluster' | 'actor' | 'default
   }
 
   const findHolders = async (pin: Pin): Promise<readonly PeerId[]> => {
-    if (pin.replicationFactorMax === -1) return peersOf(pin)
+    if (pin.replicationFactorMax === ALL_PEERS) return peersOf(pin)
     // The pin is committed, so a failed read must not fail the upload.
     const info = await cluster.status(pin.cid, { local: true, signal }).catch(() => undefined)
     return info?.shards?.holders.map(({ peerId }) => peerId) ?? []

@@ -1,5 +1,12 @@
 /** Only a feature of the cluster adds to the pins of a reserved owner. Administrators may change and remove them. */
-import { type Consensus, type GateOptions, InvalidRequestError, LOCAL_USER, type PinRequest } from '@pinset/interface'
+import {
+  ADMIN_OWNER,
+  type Consensus,
+  type GateOptions,
+  InvalidRequestError,
+  LOCAL_USER,
+  type PinRequest,
+} from '@pinset/interface'
 import { isReservedOwner } from '@pinset/model'
 
 /** @throws {InvalidRequestError} when one of these requests is new, and its owner is reserved. */
@@ -10,7 +17,7 @@ export async function checkReservedOwners(
 ): Promise<void> {
   if (isFeature === true) return
 
-  for (const { cid, owner = '', name, createdMs } of requests) {
+  for (const { cid, owner = ADMIN_OWNER, name, createdMs } of requests) {
     if (!isReservedOwner(owner)) continue
 
     const [record] = (await consensus.find([cid], { signal })).records

@@ -1,5 +1,8 @@
 /** Checks the options of a pin before it is proposed. */
 import {
+  ADMIN_OWNER,
+  ALL_PEERS,
+  DEFAULT_FACTOR,
   InvalidRequestError,
   type NameSettings,
   PIN_LIMITS,
@@ -25,7 +28,7 @@ import { parseGivenPeerId } from './given-peer-id.ts'
 export function validatePinRequest<Request extends PinRequest>(request: Request, nowMs?: number): Request {
   checkCid(request.cid)
   checkPinOptions(request, nowMs)
-  checkText('the owner', request.owner ?? '', USER_LIMITS.maxNameBytes)
+  checkText('the owner', request.owner ?? ADMIN_OWNER, USER_LIMITS.maxNameBytes)
 
   return request.origins.length === 0
     ? request
@@ -102,11 +105,11 @@ function checkOrigin(origin: string): string {
  */
 export function checkReplication({ min, max }: ReplicationFactors): void {
   const most = PIN_LIMITS.maxReplicationFactor
-  const wrong = [min, max].find((factor) => !Number.isInteger(factor) || factor < -1 || factor > most)
+  const wrong = [min, max].find((factor) => !Number.isInteger(factor) || factor < ALL_PEERS || factor > most)
   if (wrong !== undefined) refuse(`the replication factor ${wrong} must be from 1 to ${most}, or -1 for all peers`)
 
-  if (min === 0 || max === 0) return
-  if ((min === -1) !== (max === -1)) {
+  if (min === DEFAULT_FACTOR || max === DEFAULT_FACTOR) return
+  if ((min === ALL_PEERS) !== (max === ALL_PEERS)) {
     refuse(`the replication factors ${min} and ${max} do not fit: for all peers, both must be -1`)
   }
   if (min > max) refuse(`the replication factors do not fit: the smallest (${min}) is more than the largest (${max})`)

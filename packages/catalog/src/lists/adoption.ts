@@ -12,7 +12,9 @@
 import { blockLinks, RAW } from '@pinset/dag'
 import {
   type AbortOptions,
+  ADMIN_OWNER,
   type AdoptionReport,
+  ALL_PEERS,
   type Consensus,
   type DagReader,
   IpfsError,
@@ -113,7 +115,7 @@ export class Adoption {
     whole: Request,
     options: AbortOptions,
   ): Promise<readonly Request[] | undefined> {
-    const part = { ...whole, name: `shard of ${whole.cid.toString()}`, owner: '', userAllocations: [] }
+    const part = { ...whole, name: `shard of ${whole.cid.toString()}`, owner: ADMIN_OWNER, userAllocations: [] }
     const index = { ...part, cid: whole.shardIndex ?? whole.cid, mode: 'direct' as const }
     const [holder, ofWhole] = (await this.survey([index, whole], options)).map(({ holders }) => holders[0])
     if (holder === undefined) return ofWhole === undefined ? undefined : []
@@ -183,7 +185,7 @@ export class Adoption {
     const max = replicationFactorMax || replication.max
 
     const everybody = this.#members.length
-    if (max === -1) return { copies: everybody - holders.length, surplus: 0 }
+    if (max === ALL_PEERS) return { copies: everybody - holders.length, surplus: 0 }
     if (holders.length < min) return { copies: Math.max(0, Math.min(max, everybody) - holders.length), surplus: 0 }
     return { copies: 0, surplus: Math.min(Math.max(0, holders.length - max), unnamed.length) }
   }

@@ -2,7 +2,15 @@
  * Decides what one line of a list changes. A line that changes nothing is not written, so a repeated list writes
  * nothing.
  */
-import type { ListedPin, PinRecord, PinRequest, ReplicationFactors, StoredRequest } from '@pinset/interface'
+import {
+  ADMIN_OWNER,
+  type ListedPin,
+  type PinRecord,
+  type PinRequest,
+  type ReplicationFactors,
+  type StoredRequest,
+  UNNUMBERED,
+} from '@pinset/interface'
 import { ownedBy, pinOptionsKey } from '@pinset/model'
 
 import { withCopiesOf } from '../versions/decide-version.ts'
@@ -55,13 +63,13 @@ function compareLine(listed: ListedPin, record: PinRecord | undefined, context: 
   const requests = record?.requests ?? []
   if (listed.onlyIfAbsent === true) return compareBare(listed, requests, context)
 
-  const named = requests.filter(({ owner, name }) => owner === (listed.owner ?? '') && name === listed.name)
+  const named = requests.filter(({ owner, name }) => owner === (listed.owner ?? ADMIN_OWNER) && name === listed.name)
   const createdMs = possibleDate(listed, named, context.startMs)
   const present = createdMs === undefined ? newest(named) : named.find((request) => request.createdMs === createdMs)
   let wanted: PinRequest = createdMs === listed.createdMs ? listed : { ...listed, createdMs }
   if (record === undefined) return { matches: [], wanted }
 
-  wanted = withCopiesOf(present ?? ownedBy(record, listed.owner ?? '')?.pin, wanted)
+  wanted = withCopiesOf(present ?? ownedBy(record, listed.owner ?? ADMIN_OWNER)?.pin, wanted)
   if (listed.visibility === undefined || listed.staysPrivate === true) {
     wanted = { ...wanted, visibility: (present ?? record.pin).visibility }
   }
@@ -84,7 +92,7 @@ function compareLine(listed: ListedPin, record: PinRecord | undefined, context: 
 /** A line with only a CID asks that its owner keeps this content for ever, with any options. */
 function compareBare(listed: ListedPin, requests: readonly StoredRequest[], context: ComparisonContext): Comparison {
   const matches = requests.filter(({ owner }) => owner === (context.onlyOwner ?? owner))
-  const own = requests.filter(({ owner }) => owner === (listed.owner ?? ''))
+  const own = requests.filter(({ owner }) => owner === (listed.owner ?? ADMIN_OWNER))
   const staying = own.filter(({ successor }) => successor === undefined)
   if (staying.some(({ mode, expireAtMs }) => mode === 'recursive' && expireAtMs === null)) {
     return { matches, wanted: null }
@@ -114,7 +122,7 @@ function newest(requests: readonly StoredRequest[]): StoredRequest | undefined {
 
 function haveSameFields(wanted: PinRequest, present: StoredRequest, defaults: ReplicationFactors): boolean {
   return (
-    (wanted.version ?? 0) === present.version &&
+    (wanted.version ?? UNNUMBERED) === present.version &&
     (wanted.isPartial ?? false) === present.isPartial &&
     wanted.successor === present.successor &&
     pinOptionsKey(wanted, defaults) === pinOptionsKey(present, defaults)

@@ -1,14 +1,17 @@
 /** Writes the groups of one list to the log. */
 import {
+  ADMIN_OWNER,
   type AdoptionReport,
   type Committed,
   type Consensus,
-  type NameUpdate,
   InvalidRequestError,
   type ListedChange,
   type ListedPin,
   NAME_CONFLICT,
   type NameConditions,
+  type NameUpdate,
+  NO_REVISION,
+  NOT_PINNED_INDEX,
   PIN_MANY_LIMITS,
   type PinListOptions,
   type PinLog,
@@ -20,6 +23,7 @@ import {
   type RefusedOutcome,
   SecretFilesError,
   type StoredRequest,
+  UNNAMED,
 } from '@pinset/interface'
 import { cidKey, nameKey, requestIdOf } from '@pinset/model'
 
@@ -95,7 +99,7 @@ export class ListWriter<Request extends ListedPin> {
     this.#hasBegun = true
     if (adoption === undefined) return await (triesAtOnce ? this.#recordAsNew(group) : this.#record(group))
 
-    let result: GroupResult<Request> = { recorded: 0, changed: 0, revision: 0, refused: group.refused }
+    let result: GroupResult<Request> = { recorded: 0, changed: 0, revision: NO_REVISION, refused: group.refused }
     try {
       const surveyed = await adoption.survey(group.taken, { signal })
       const withHolders = group.taken.map((request, at) => ({ ...request, holders: surveyed[at]?.holders }))
@@ -119,12 +123,14 @@ export class ListWriter<Request extends ListedPin> {
   async *adoptShards(whole: Request): AsyncGenerator<GroupResult<Request>, void> {
     const { adoption, consensus } = this.#components
     const { dryRun, signal } = this.#options
-    const nothing = { recorded: 0, changed: 0, revision: 0, refused: [] }
+    const nothing = { recorded: 0, changed: 0, revision: NO_REVISION, refused: [] }
     const shards = await adoption?.findShards(whole, { signal })
     if (shards === undefined) return yield { ...nothing, adoption: { ...NO_ADOPTION, absent: 1 } }
 
     const { records } = await consensus.find([whole.cid], { consistency: 'linearizable', signal })
-    const request = records[0]?.requests.find(({ owner, name }) => owner === (whole.owner ?? '') && name === whole.name)
+    const request = records[0]?.requests.find(
+      ({ owner, name }) => owner === (whole.owner ?? ADMIN_OWNER) && name === whole.name,
+    )
     const successor = request && requestIdOf(request)
 
     for await (const group of groupsOf(shards)) {
@@ -168,7 +174,7 @@ export class ListWriter<Request extends ListedPin> {
   /** Saves the round trips of catching up. The log refuses each CID that has a pin, and its line is compared again. */
   async #recordAsNew(group: Group<Request>): Promise<GroupResult<Request>> {
     const { taken } = group
-    const { changes = [], revision = 0 } = (await this.#compare(group).catch(() => undefined)) ?? {}
+    const { changes = [], revision = NO_REVISION } = (await this.#compare(group).catch(() => undefined)) ?? {}
     const fresh = changes.flat().filter(({ record }) => record === undefined)
     if (fresh.length < taken.length) return await this.#record(group)
 
@@ -189,7 +195,7 @@ export class ListWriter<Request extends ListedPin> {
 
   async #record(group: Group<Request>): Promise<GroupResult<Request>> {
     const { taken, refused } = group
-    const nothing = { recorded: 0, changed: 0, revision: 0, refused }
+    const nothing = { recorded: 0, changed: 0, revision: NO_REVISION, refused }
     if (taken.length === 0) return nothing
 
     try {
@@ -252,12 +258,12 @@ export class ListWriter<Request extends ListedPin> {
   async #dateNewest({ taken }: Group<Request>): Promise<ReadonlyMap<Request, ListedPin>> {
     const { signal } = this.#options
     const dated = new Map<Request, ListedPin>()
-    const lines = taken.filter(({ isNewest, name }) => isNewest === true && name !== '')
+    const lines = taken.filter(({ isNewest, name }) => isNewest === true && name !== UNNAMED)
     if (lines.length === 0) return dated
 
     await using view = await this.#components.consensus.state({ signal })
     for (const line of lines) {
-      const found = await findNewest(view, { owner: line.owner ?? '', name: line.name }, { signal })
+      const found = await findNewest(view, { owner: line.owner ?? ADMIN_OWNER, name: line.name }, { signal })
       if (found === undefined || found.request.cid.equals(line.cid)) continue
 
       dated.set(line, { ...line, createdMs: Math.max(this.#startMs, found.request.createdMs + 1) })
@@ -283,7 +289,7 @@ export class ListWriter<Request extends ListedPin> {
       if (unchangedSince === undefined) return undefined
       const earlier = written.get(cidKey(wanted.cid))
       if (earlier !== undefined) return earlier
-      if (record === undefined) return 0
+      if (record === undefined) return NOT_PINNED_INDEX
       return this.#ownRevisions.has(record.modifiedIndex) ? compared.revision : unchangedSince
     }
 
@@ -347,7 +353,8 @@ export class ListWriter<Request extends ListedPin> {
   ): AsyncGenerator<WrittenLines<Request>, void> {
     await using view = await this.#components.consensus.state({ signal: this.#options.signal })
     const decided = await this.#names.decide(view, changes)
-    for (const change of decided.refused) yield { changes: [change], revision: 0, reasonOf: () => change.reason }
+    for (const change of decided.refused)
+      yield { changes: [change], revision: NO_REVISION, reasonOf: () => change.reason }
 
     const conditions = { ifUnchangedSince, ifNameUnchangedSince: view.revision, names: decided.names }
     for await (const result of this.#logPins(decided.accepted, conditions)) {
@@ -380,7 +387,7 @@ export class ListWriter<Request extends ListedPin> {
       // A removed peer refuses everything, so the rest of the list would be useless.
       const isRefused = error instanceof RefusedError && consensus.status().relation === 'member'
       if (!isRefused && !(error instanceof InvalidRequestError || error instanceof SecretFilesError)) throw error
-      if (changes.length === 1) return yield { changes, revision: 0, reasonOf: () => error.message }
+      if (changes.length === 1) return yield { changes, revision: NO_REVISION, reasonOf: () => error.message }
 
       const middle = Math.ceil(changes.length / 2)
       const first = changes.slice(0, middle)
@@ -391,7 +398,7 @@ export class ListWriter<Request extends ListedPin> {
       const { outdated, current = [] } = Object.groupBy(changes.slice(middle), ({ wanted }) =>
         changedNames.has(nameKey(wanted)) ? 'outdated' : 'current',
       )
-      if (outdated !== undefined) yield { changes: outdated, revision: 0, reasonOf: () => NAME_CONFLICT }
+      if (outdated !== undefined) yield { changes: outdated, revision: NO_REVISION, reasonOf: () => NAME_CONFLICT }
       yield* this.#logPins(current, conditions)
     }
   }
@@ -410,7 +417,7 @@ export class ListWriter<Request extends ListedPin> {
     const { actor, dryRun, signal } = this.#options
     if (dryRun === true) {
       const changes = [...whole, ...parts].flat().map((request) => toListedChange('-', request))
-      return { recorded: changes.length, changed: changes.length, revision: 0, refused: [], changes }
+      return { recorded: changes.length, changed: changes.length, revision: NO_REVISION, refused: [], changes }
     }
 
     let count = 0

@@ -2,14 +2,16 @@
  * Decides what a list may do to names with settings. A list never changes settings. It gives its own only to a name
  * without versions, and it needs `merge` for a name whose settings may belong to other content.
  */
-import type {
-  NameUpdate,
-  ListedPin,
-  NameSettings,
-  OwnedName,
-  PinListOptions,
-  PinRequest,
-  PinsetView,
+import {
+  ADMIN_OWNER,
+  type ListedPin,
+  type NameSettings,
+  type NameUpdate,
+  type OwnedName,
+  type PinListOptions,
+  type PinRequest,
+  type PinsetView,
+  UNNAMED,
 } from '@pinset/interface'
 import { findSettings, haveSameSettings, listedSettings, nameKey, withFactors } from '@pinset/model'
 
@@ -117,7 +119,7 @@ export class ListedNames {
     for (const line of lines) {
       const name = { ...nameOf(line), versions: 0 }
       const key = nameKey(name)
-      if (name.name === '' || names.has(key)) continue
+      if (name.name === UNNAMED || names.has(key)) continue
 
       if (present.has(key)) {
         names.set(key, { ...name, settings: present.get(key), isOwn: this.#created.has(key) })
@@ -130,7 +132,7 @@ export class ListedNames {
   }
 }
 
-function nameOf({ wanted: { owner = '', name } }: LineChange): OwnedName {
+function nameOf({ wanted: { owner = ADMIN_OWNER, name } }: LineChange): OwnedName {
   return { owner, name }
 }
 

@@ -2,7 +2,7 @@
  * Divides a list of requests into groups. A group becomes one operation, or several if it changes more than one request
  * of a CID.
  */
-import { InvalidRequestError, type ListedPin, PIN_MANY_LIMITS, type PinRequest } from '@pinset/interface'
+import { ADMIN_OWNER, InvalidRequestError, type ListedPin, PIN_MANY_LIMITS, type PinRequest } from '@pinset/interface'
 import { cidKey, haveSameOptions } from '@pinset/model'
 
 import { checkSettings, validatePinRequest } from '../checks/validate-pin.ts'
@@ -117,7 +117,7 @@ export function* roundsOf<Item>(lists: readonly (readonly Item[])[]): Generator<
 
 function replaces(later: ListedPin, earlier: ListedPin): boolean {
   return (
-    (later.owner ?? '') === (earlier.owner ?? '') &&
+    (later.owner ?? ADMIN_OWNER) === (earlier.owner ?? ADMIN_OWNER) &&
     later.name === earlier.name &&
     later.createdMs === earlier.createdMs &&
     later.onlyIfAbsent === earlier.onlyIfAbsent

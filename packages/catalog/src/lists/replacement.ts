@@ -3,6 +3,7 @@
  * meanwhile.
  */
 import {
+  ADMIN_OWNER,
   InvalidRequestError,
   type ListedPin,
   type PinRecord,
@@ -80,7 +81,7 @@ export class Replacement {
   }
 }
 
-function keyOf({ cid, owner = '', name, createdMs }: PinRequest): string {
+function keyOf({ cid, owner = ADMIN_OWNER, name, createdMs }: PinRequest): string {
   // `join` makes a flat string, which needs less memory.
   return [cidKey(cid), owner, name, createdMs].join('\0')
 }

@@ -1,14 +1,15 @@
 /** Reads the removed requests of the last 7 days, and forgets the older ones. */
 import { type ExtensionHost, type SizedRequest, sizedRequestCodec } from '@pinset/consensus/internal'
 import { dagKey } from '@pinset/dag'
-import type {
-  AbortOptions,
-  Consensus,
-  LeaderTask,
-  Logger,
-  PinRecord,
-  RemovedFilter,
-  RemovedRequest,
+import {
+  type AbortOptions,
+  ADMIN_OWNER,
+  type Consensus,
+  type LeaderTask,
+  type Logger,
+  type PinRecord,
+  type RemovedFilter,
+  type RemovedRequest,
 } from '@pinset/interface'
 import { inBatches, keepsLess, requestIdOf } from '@pinset/model'
 import type { RangeOptions, RangeRow, Table } from '@pinset/replica'
@@ -43,7 +44,7 @@ export async function* listRemoved(consensus: Host, filter: RemovedFilter = {}):
 
 /** A request may have come back and left again. The removals come by owner, the last one first. */
 async function* lastRemovals(removals: AsyncIterable<Removal>): AsyncGenerator<Removal> {
-  let seen = { owner: '', ids: new Set<string>() }
+  let seen = { owner: ADMIN_OWNER, ids: new Set<string>() }
   for await (const removal of removals) {
     const { owner } = removal.request
     if (owner !== seen.owner) seen = { owner, ids: new Set() }

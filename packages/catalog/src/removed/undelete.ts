@@ -5,6 +5,7 @@ import {
   type Cluster,
   type Consensus,
   type IndexedRequest,
+  KEEP_ALL,
   messageOf,
   type NameSettings,
   NoSpaceError,
@@ -15,6 +16,7 @@ import {
   type RequestResult,
   type Rpc,
   type UndeleteOptions,
+  UNNUMBERED,
 } from '@pinset/interface'
 import { askStat, hasContent } from '@pinset/members'
 import { findRequests, isReservedOwner, nameOf, requestIdOf, requestWithId, take, toListedRequest } from '@pinset/model'
@@ -109,7 +111,7 @@ async function writeRequest(
 async function findWanted(view: PinsetView, old: OwnedName, request: SizedRequest, options: Options): Promise<Wanted> {
   const [settings] = await view.settings([request])
   if (settings !== undefined) checkSettings(old, request, settings)
-  await checkRetention(view, request, settings?.keep ?? 0, options)
+  await checkRetention(view, request, settings?.keep ?? KEEP_ALL, options)
   await checkNumber(view, request, options)
 
   return { kind: 'pin', given: request }
@@ -132,7 +134,7 @@ async function checkRetention(
   keep: number,
   { signal }: AbortOptions,
 ): Promise<void> {
-  if (keep === 0) return
+  if (keep === KEEP_ALL) return
 
   const versions = await Array.fromAsync(take(view.requests({ by: 'name', owner, name }, { signal }), keep))
   if (versions.length === keep) {
@@ -145,7 +147,7 @@ async function checkRetention(
 /** @throws {RefusedError} when later versions would get other numbers, because the name has begun again. */
 async function checkNumber(view: PinsetView, request: SizedRequest, { signal }: AbortOptions): Promise<void> {
   const { owner, name, createdMs, version } = request
-  if (version === 0) return
+  if (version === UNNUMBERED) return
 
   let next: IndexedRequest | undefined
   for await (const each of view.requests({ by: 'name', owner, name }, { signal })) {

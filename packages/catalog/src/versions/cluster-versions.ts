@@ -10,6 +10,7 @@ import {
   RefusedError,
   type RequestChange,
   type RequestWriteOptions,
+  UNNAMED,
   type UnpinOptions,
   type UnpinOutcome,
 } from '@pinset/interface'
@@ -155,7 +156,7 @@ export async function unpinAfter(
 }
 
 function checkName(name: string): void {
-  if (name === '') throw new InvalidRequestError('only a name has versions; give the option name')
+  if (name === UNNAMED) throw new InvalidRequestError('only a name has versions; give the option name')
 }
 
 /** The request with its number, and with the settings of its name. */
@@ -166,7 +167,7 @@ async function asVersion(
 ): Promise<ListedRequest> {
   const request = toListedRequest(found, 0)
   const { owner, name } = request
-  if (name === '') return request
+  if (name === UNNAMED) return request
 
   await using view = await consensus.state({ signal })
   for await (const { id, version, keep, source } of listRequests(view, { owner, name, signal })) {

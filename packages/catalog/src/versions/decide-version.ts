@@ -3,13 +3,17 @@
  * from an earlier request. An earlier request never makes a version public.
  */
 import {
+  DEFAULT_FACTOR,
   DEFAULT_PIN_OPTIONS,
+  KEEP_ALL,
   type NameSettings,
   type PinOptions,
   type PinRequest,
   type PinWriteOptions,
   RefusedError,
   type StoredRequest,
+  UNNAMED,
+  UNNUMBERED,
   type VersionRequest,
   type VersionWriteOptions,
 } from '@pinset/interface'
@@ -73,16 +77,16 @@ export function withCopiesOf<Request extends PinOptions>(present: PinOptions | u
 }
 
 export function hasFactors({ replicationFactorMin, replicationFactorMax }: PinOptions): boolean {
-  return replicationFactorMin !== 0 || replicationFactorMax !== 0
+  return replicationFactorMin !== DEFAULT_FACTOR || replicationFactorMax !== DEFAULT_FACTOR
 }
 
 function nextSettings(read: ReadName, { onlyAdds = false }: Options): NameSettings | undefined {
   const { kind, given, settings, newest } = read
   const { keep, source } = given
-  if (read.name === '' || read.isPlain) return undefined
+  if (read.name === UNNAMED || read.isPlain) return undefined
 
   if (onlyAdds && newest !== undefined) {
-    if (keep !== undefined && keep !== (settings?.keep ?? 0)) {
+    if (keep !== undefined && keep !== (settings?.keep ?? KEEP_ALL)) {
       throw new RefusedError('this token can only add, so it cannot change how many versions stay; leave out --keep')
     }
     if (settings?.visibility === 'public' && given.visibility === 'private') {
@@ -149,7 +153,7 @@ function placePin(read: ReadName, next: PinRequest, { isNew = false, onlyAdds = 
   if (isRefused || newest?.cid.equals(next.cid) === true) return replaceInPlace(request)
 
   // Clients of IPFS Cluster may pin all CIDs of a name every day. So a plain pin only gets a new date.
-  return { ...append(read, request), moved: isPlain && same.version === 0 ? same : undefined }
+  return { ...append(read, request), moved: isPlain && same.version === UNNUMBERED ? same : undefined }
 }
 
 /** A version never weakens the newest one. With weaker options, the same CID becomes another version. */
@@ -187,6 +191,6 @@ function replaceInPlace(next: PinRequest): Placed {
 function append({ name, newest, number, isPlain }: ReadName, next: PinRequest): Placed {
   // The clock of the leader may be behind the date of the newest version.
   const createdMs = newest && newest.createdMs + 1
-  const version = name === '' || isPlain ? 0 : nextVersionNumber(number)
+  const version = name === UNNAMED || isPlain ? UNNUMBERED : nextVersionNumber(number)
   return { request: { ...next, createdMs, version, successor: undefined }, isNew: true }
 }

@@ -1,6 +1,7 @@
 /** Reads all that the next version of a name depends on, at one revision. */
 import {
   type AbortOptions,
+  ADMIN_OWNER,
   InvalidRequestError,
   type NameSettings,
   NotFoundError,
@@ -9,6 +10,8 @@ import {
   type PinRecord,
   type PinsetView,
   type StoredRequest,
+  UNNAMED,
+  UNNUMBERED,
   type VersionRequest,
 } from '@pinset/interface'
 import { findRequests, type FoundRequest, newestRequest, take, versionNumbers, versionsIn } from '@pinset/model'
@@ -56,22 +59,22 @@ export interface ReadName extends Wanted, OwnedName {
  */
 export async function readName(view: PinsetView, wanted: Wanted, { signal }: AbortOptions): Promise<ReadName> {
   const { kind, given } = wanted
-  const { cid, owner = '', createdMs } = given
+  const { cid, owner = ADMIN_OWNER, createdMs } = given
   const updated = await findUpdated(view, given)
-  const name = given.name || (updated?.name ?? '')
-  if (name === '' && (given.ifNewest !== undefined || given.keep)) {
+  const name = given.name || (updated?.name ?? UNNAMED)
+  if (name === UNNAMED && (given.ifNewest !== undefined || given.keep)) {
     throw new InvalidRequestError('only a name has versions; give a name, or leave out if-newest and keep')
   }
 
   const [[record], [settings]] = await Promise.all([
     view.find([cid]),
-    name === '' ? [] : view.settings([{ owner, name }]),
+    name === UNNAMED ? [] : view.settings([{ owner, name }]),
   ])
   const hasDate = (request: StoredRequest): boolean => !createdMs || request.createdMs === createdMs
   const same = newestRequest(record, (each) => each.owner === owner && each.name === name && hasDate(each))
-  const isPlain = kind === 'pin' && settings === undefined && (name === '' || !choosesSettings(given))
+  const isPlain = kind === 'pin' && settings === undefined && (name === UNNAMED || !choosesSettings(given))
   const read = { kind, given, owner, name, revision: view.revision, settings, isPlain, record, same, updated }
-  if (name === '') return { ...read, newest: same, number: 0 }
+  if (name === UNNAMED) return { ...read, newest: same, number: 0 }
 
   const found = await findNewest(view, read, { signal })
   const needsNumber = found !== undefined && !isPlain && kind !== 'change'
@@ -95,7 +98,7 @@ export async function countVersions(
 }
 
 async function findUpdated(view: PinsetView, given: VersionRequest): Promise<StoredRequest | undefined> {
-  const { owner = '', pinUpdate = null } = given
+  const { owner = ADMIN_OWNER, pinUpdate = null } = given
   if (pinUpdate === null) return undefined
 
   const [old] = await view.find([pinUpdate])
@@ -113,7 +116,7 @@ export function chooseUpdated(
 ): StoredRequest | undefined {
   const findOwn = (fits: (name: string) => boolean): StoredRequest | undefined =>
     newestRequest(old, (request) => request.owner === given.owner && fits(request.name))
-  return findOwn((name) => name === given.name) ?? findOwn((name) => name !== '') ?? findOwn(() => true)
+  return findOwn((name) => name === given.name) ?? findOwn((name) => name !== UNNAMED) ?? findOwn(() => true)
 }
 
 /** Reads one version, because clients of IPFS Cluster may give the same name to millions of pins. */
@@ -133,7 +136,7 @@ async function readNumber(view: PinsetView, newest: StoredRequest, options: Abor
   const stored: number[] = []
   for await (const { request } of versionsIn(view, newest, options)) {
     stored.push(request.version)
-    if (stored.length >= VERSIONS_TO_COUNT && request.version !== 0) break
+    if (stored.length >= VERSIONS_TO_COUNT && request.version !== UNNUMBERED) break
   }
   return versionNumbers(stored)[0] ?? 0
 }

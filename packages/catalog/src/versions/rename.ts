@@ -11,6 +11,7 @@ import {
   PIN_LIMITS,
   type PinsetView,
   RefusedError,
+  UNNAMED,
   type WriteOptions,
   type Written,
 } from '@pinset/interface'
@@ -42,7 +43,8 @@ export async function rename(components: VersionComponents, target: Target, opti
   const { owner, name, to } = target
   if (isReservedOwner(owner)) throw reservedOwner(owner)
   checkText('the new name', to, PIN_LIMITS.maxNameBytes)
-  if (name === '' || to === '' || to === name) throw new InvalidRequestError('give the name, and a different new name')
+  if (name === UNNAMED || to === UNNAMED || to === name)
+    throw new InvalidRequestError('give the name, and a different new name')
 
   return await retryOnConflict(async () => move(components, target, await plan(components, target, options), options))
 }

@@ -13,6 +13,7 @@ import {
   type ReadOptions,
   RefusedError,
   type StoredRequest,
+  UNNUMBERED,
   type VersionWriteOptions,
   type WriteOptions,
 } from '@pinset/interface'
@@ -121,7 +122,7 @@ export async function checkFirstRetention(
   if (!isFirst || kind === 'change' || isReservedOwner(owner)) return
 
   for await (const { request } of versionsIn(view, { owner, name }, { signal })) {
-    if (request.version === 0 && !request.cid.equals(given.cid)) {
+    if (request.version === UNNUMBERED && !request.cid.equals(given.cid)) {
       throw new RefusedError(
         `${name} has pins from an import or by CID, which --keep would remove; choose another name. If they are old versions, first set --keep with \`pinset pin set\``,
       )

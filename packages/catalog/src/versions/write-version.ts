@@ -4,11 +4,13 @@
  * follow similar ones that have arrived meanwhile, and gives it the next number.
  */
 import {
+  ADMIN_OWNER,
   type ClusterPins,
   type Committed,
   InvalidRequestError,
   type LogPinOptions,
   type NameSettings,
+  NOT_PINNED_INDEX,
   type PinOutcome,
   type PinRequest,
   type PinsetView,
@@ -16,6 +18,7 @@ import {
   type ReadOptions,
   RefusedError,
   type StoredRequest,
+  UNNAMED,
   type VersionOutcome,
   type VersionWriteOptions,
 } from '@pinset/interface'
@@ -75,13 +78,17 @@ async function attemptPin(
   const { ifModifiedIndex } = options
   if (given.pinUpdate !== null || ifModifiedIndex) return undefined
 
-  const needsNoRead = given.name === '' && hasFactors(given)
+  const needsNoRead = given.name === UNNAMED && hasFactors(given)
   if (choosesSettings(given) || (!needsNoRead && (await isKnown(components, given, options)))) {
     return await pinFromOwnState(components, given, options)
   }
 
   try {
-    const attempt = { ...options, retriesOnConflict: true, ifModifiedIndex: needsNoRead ? ifModifiedIndex : 0 }
+    const attempt = {
+      ...options,
+      retriesOnConflict: true,
+      ifModifiedIndex: needsNoRead ? ifModifiedIndex : NOT_PINNED_INDEX,
+    }
     return await components.record(given, attempt)
   } catch (error) {
     // The cluster may have too few peers for its default, but enough for the copies of this name or CID.
@@ -106,11 +113,11 @@ async function pinFromOwnState(
   const read = await readName(view, toWanted(given), options)
   const publishes = given.visibility === 'public' || read.settings?.visibility === 'public'
   // A list may have brought a newer version, and no condition shows this for a name without settings.
-  const dependsOnLists = read.name !== '' && read.settings === undefined && read.same !== undefined
+  const dependsOnLists = read.name !== UNNAMED && read.settings === undefined && read.same !== undefined
   if (publishes || dependsOnLists) return undefined
 
   try {
-    const ifModifiedIndex = read.record?.modifiedIndex ?? 0
+    const ifModifiedIndex = read.record?.modifiedIndex ?? NOT_PINNED_INDEX
     return await attemptVersion(components, view, read, { ...options, ifModifiedIndex, retriesOnConflict: true })
   } catch (error) {
     if (error instanceof RefusedError || error instanceof InvalidRequestError) return undefined
@@ -120,9 +127,9 @@ async function pinFromOwnState(
 
 /** Whether the CID is pinned, or the name has settings. False is no proof, because this peer may be behind. */
 async function isKnown({ consensus }: VersionComponents, given: PinRequest, { signal }: Options): Promise<boolean> {
-  const { cid, owner = '', name } = given
+  const { cid, owner = ADMIN_OWNER, name } = given
   const { records } = await consensus.find([cid], { signal })
-  return records[0] !== undefined || (name !== '' && (await consensus.hasSettings({ owner, name }, { signal })))
+  return records[0] !== undefined || (name !== UNNAMED && (await consensus.hasSettings({ owner, name }, { signal })))
 }
 
 /**
@@ -189,7 +196,7 @@ function isRepetition(revision: number, read: ReadName, { idempotencyKey }: Opti
 
 /** The outcome if a condition of the caller does not hold. */
 function findUnmetCondition({ given, record, newest }: ReadName, options: Options): VersionOutcome | undefined {
-  const modifiedIndex = record?.modifiedIndex ?? 0
+  const modifiedIndex = record?.modifiedIndex ?? NOT_PINNED_INDEX
   if ((options.ifModifiedIndex ?? modifiedIndex) !== modifiedIndex) return { kind: 'conflict', modifiedIndex }
   if (given.ifNewest === undefined) return undefined
 
@@ -208,9 +215,10 @@ async function conditionsOf(
   const { owner, name, revision } = read
   if (read.isPlain && !read.given.createdMs) return {}
 
-  const needsPin = !isNew || name === '' || read.kind === 'rollback'
-  const ifModifiedIndex = options.ifModifiedIndex ?? (needsPin ? (read.record?.modifiedIndex ?? 0) : undefined)
-  if (name === '') return { ifModifiedIndex }
+  const needsPin = !isNew || name === UNNAMED || read.kind === 'rollback'
+  const ifModifiedIndex =
+    options.ifModifiedIndex ?? (needsPin ? (read.record?.modifiedIndex ?? NOT_PINNED_INDEX) : undefined)
+  if (name === UNNAMED) return { ifModifiedIndex }
 
   const getsRow = read.settings === undefined && settings !== undefined
   const versions = getsRow ? await countVersions(view, read, options) : 0

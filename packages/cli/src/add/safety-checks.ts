@@ -5,6 +5,7 @@
  * The peer checks the source again. Here, the person gets the refusal before the upload.
  */
 import type { ListedRequest } from '@pinset/client'
+import { UNNAMED } from '@pinset/interface'
 import { take } from '@pinset/model'
 import { createHash } from 'node:crypto'
 import { statSync } from 'node:fs'
@@ -55,7 +56,7 @@ export async function checkPlannedPins(
   flags: SafetyFlags,
 ): Promise<readonly ListedRequest[]> {
   for (const [name, [first, second]] of Map.groupBy(planned, (pin) => pin.name)) {
-    if (name !== '' && second !== undefined && flags.newSource !== true) {
+    if (name !== UNNAMED && second !== undefined && flags.newSource !== true) {
       throw refusal(
         `nothing was added, because ${first?.paths[0]} and ${second.paths[0]} would both be versions of ${name}`,
         [
@@ -74,7 +75,7 @@ export async function checkPlannedPins(
   const { names } = context
   const versions: ListedRequest[] = []
   for (const pin of planned) {
-    if (pin.name === '') continue
+    if (pin.name === UNNAMED) continue
     const [newest] = await names.requests({ name: pin.name, owner: await names.owner(), limit: 1 })
     if (newest === undefined) continue
 
@@ -86,7 +87,7 @@ export async function checkPlannedPins(
     const known = new Set(versions.map(({ name }) => name))
     await checkNoSite(
       context,
-      planned.filter(({ name, paths }) => name !== '' && !known.has(name) && !isFile(paths)),
+      planned.filter(({ name, paths }) => name !== UNNAMED && !known.has(name) && !isFile(paths)),
     )
   }
   return versions

@@ -1,7 +1,7 @@
 /** `pinset add`. */
 import type { AddedRoot, ClientAddOptions, ListedRequest } from '@pinset/client'
 import { ADDED, CHUNKER } from '@pinset/endpoints'
-import { type AddedEntry, HASH_NAMES, PROFILE_NAMES, type UnixfsOptions } from '@pinset/interface'
+import { type AddedEntry, HASH_NAMES, PROFILE_NAMES, type UnixfsOptions, UNNAMED } from '@pinset/interface'
 import { bytesText, countCopies, countText, SAFE_COPIES, sumBy, visibilityOf } from '@pinset/model'
 import { existsSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
@@ -262,7 +262,7 @@ async function* uploads(
     if (flags.pin) before.push(...(await checkPlannedPins(context, pins, flags)))
 
     const carOptions = (path: string): ClientAddOptions => ({ ...optionsOf([path]), wrapWithDirectory: isWrapped })
-    const uploaded = await explainingConflict(names, pins[0]?.name ?? '', flags, () =>
+    const uploaded = await explainingConflict(names, pins[0]?.name ?? UNNAMED, flags, () =>
       uploadCarFiles(context, paths, carOptions, sumBytes(before)),
     )
     return yield { ...uploaded, nameOf: ({ path }) => nameOf([path], flags) }
@@ -330,7 +330,7 @@ async function noteVersion(
   const hasOtherExpiry = before.some((each) => each.id === request.id && each.expireAtMs !== expireAtMs)
 
   const parts: string[] = []
-  if (name !== '') {
+  if (name !== UNNAMED) {
     const unchanged = `${hasOtherExpiry ? 'no file' : 'nothing'} has changed since ${versionText(request)}`
     parts.push(root.isUnchanged === true ? unchanged : `this is version ${version} of ${name}`)
   }

@@ -1,6 +1,7 @@
 /** `pinset cluster`. */
 import { advise, CLUSTER_STATUS, DEPARTURES } from '@pinset/endpoints'
 import {
+  ALL_PEERS,
   type ClusterStatus,
   type MemberLog,
   messageOf,
@@ -207,7 +208,7 @@ function sentencesOf(status: ClusterStatus, copyTexts: readonly string[]): strin
     isCutOff &&
       'a peer that does not answer may still run and be cut off, for example without its relay; look at its machine',
     isCutOff && 'if most peers are lost for good, see `pinset cluster recover --help`',
-    replication.max !== -1 && `new pins are kept on ${replicationText(replication)}`,
+    replication.max !== ALL_PEERS && `new pins are kept on ${replicationText(replication)}`,
     status.visibility === 'public' && PUBLIC_BY_DEFAULT,
     status.secretIsChanging && secretText(status),
     ...[...(status.ipfsDisconnections ?? []), ...(status.ipfsProblems ?? [])].map(({ message }) => message),

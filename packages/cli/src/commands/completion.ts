@@ -4,6 +4,7 @@
  * pins and peers from the running peer.
  */
 import type { PinsetClient } from '@pinset/client'
+import { UNNAMED } from '@pinset/interface'
 import { nameOf, nameToOwner, ownerToName } from '@pinset/model'
 import type { Command as Parser, Option } from 'commander'
 
@@ -221,6 +222,6 @@ async function* listPins(client: PinsetClient, { current, owner, signal }: Searc
   }
 
   for await (const request of client.requests({ owner, signal, limit: MAX_PINS })) {
-    if (request.name !== '') yield { value: request.name, description: request.cid.toString() }
+    if (request.name !== UNNAMED) yield { value: request.name, description: request.cid.toString() }
   }
 }

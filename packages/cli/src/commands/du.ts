@@ -1,6 +1,6 @@
 /** `pinset du`. */
 import { USAGE_LINE } from '@pinset/endpoints'
-import { type Usage, USAGE_GROUPS, type UsageGroup } from '@pinset/interface'
+import { ADMIN_OWNER, type Usage, USAGE_GROUPS, type UsageGroup } from '@pinset/interface'
 import { bytesText, countText, ownerToName, sizeText, sumBy, sumText } from '@pinset/model'
 
 import type { Command } from '../command.ts'
@@ -8,7 +8,7 @@ import type { Context } from '../context.ts'
 import { byName, NOTHING_PINNED } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 
-const OWNER: Column<Usage> = { title: 'OWNER', least: 8, cell: ({ owner = '' }) => ownerToName(owner) }
+const OWNER: Column<Usage> = { title: 'OWNER', least: 8, cell: ({ owner = ADMIN_OWNER }) => ownerToName(owner) }
 const PINS: Column<Usage> = { title: 'PINS', least: 9, cell: ({ pins }) => String(pins) }
 const SIZE: Column<Usage> = { title: 'SIZE', least: 24, cell: sumText }
 

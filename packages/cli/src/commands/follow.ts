@@ -1,5 +1,6 @@
 /** `pinset follow` and `pinset unfollow`. */
 import { type Follow, FOLLOW, followOwner, followsName, type FollowStatus } from '@pinset/endpoints'
+import { KEEP_ALL, NO_PROBLEM } from '@pinset/interface'
 import { bytesText, countText, durationText, parseBytes } from '@pinset/model'
 import { InvalidArgumentError } from 'commander'
 
@@ -111,7 +112,7 @@ async function listFollows(context: Context): Promise<void> {
 
   await context.printTable(COLUMNS, follows, 'nothing is followed; see `pinset follow --help`')
   for (const { name, problem } of follows) {
-    if (problem !== '') await context.print(null, visible(`${name}: ${problem}`))
+    if (problem !== NO_PROBLEM) await context.print(null, visible(`${name}: ${problem}`))
   }
 }
 
@@ -137,7 +138,7 @@ function quotaText({ maxBytes, maxPins }: Follow): string {
 }
 
 function keepText({ source, keep, keepRemovedMs, isPublicList }: Follow): string {
-  if (followsName({ source }) && !isPublicList) return keep === 0 ? 'all' : countText(keep, 'version')
+  if (followsName({ source }) && !isPublicList) return keep === KEEP_ALL ? 'all' : countText(keep, 'version')
   return keepRemovedMs === 0 ? 'all' : `${durationText(keepRemovedMs)} after removal`
 }
 

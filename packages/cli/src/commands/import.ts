@@ -1,6 +1,6 @@
 /** `pinset state import`. */
 import type { PinListOptions } from '@pinset/client'
-import type { AdoptionReport, PinListProgress } from '@pinset/interface'
+import { type AdoptionReport, NO_REVISION, type PinListProgress } from '@pinset/interface'
 import { bytesText, countText, nameToOwner } from '@pinset/model'
 import { existsSync } from 'node:fs'
 
@@ -266,7 +266,7 @@ async function compare(
     throw new CommandError(`nothing has changed, because the cluster would refuse ${lines}; see above`)
   }
 
-  const { revision = 0, adoption } = last ?? {}
+  const { revision = NO_REVISION, adoption } = last ?? {}
   noteTotals(context, last, 'planned')
   if (dryRun && context.json && adoption !== undefined) await context.printJson({ adoption })
   return { added: counts['+'], removed: counts['-'], changed: counts['~'], revision }

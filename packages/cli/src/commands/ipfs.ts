@@ -1,6 +1,6 @@
 /** `pinset ipfs`. */
 import { GARBAGE } from '@pinset/endpoints'
-import { type PeerGarbage } from '@pinset/interface'
+import { NO_ERROR, type PeerGarbage } from '@pinset/interface'
 import { bytesText, countText } from '@pinset/model'
 
 import { refusal } from '../command-error.ts'
@@ -25,7 +25,7 @@ export const IPFS: Command = {
 async function collectGarbage(context: Context, { local = false }): Promise<void> {
   const peers = await context.client.collectGarbage({ local })
   await context.print(GARBAGE.write(peers), resultsText(peers, garbageText))
-  if (peers.some(({ error }) => error !== '')) {
+  if (peers.some(({ error }) => error !== NO_ERROR)) {
     throw refusal('some peers could not delete their garbage; solve the errors above, and run the command again')
   }
 }

@@ -1,7 +1,7 @@
 /** `pinset ls` lists names. `pinset pin ls` lists CIDs, like `ipfs-cluster-ctl`. */
 import type { ListedRequest } from '@pinset/client'
 import { LISTED_REQUEST, PIN, PIN_TYPES } from '@pinset/endpoints'
-import type { PeerId, Pin } from '@pinset/interface'
+import { ALL_PEERS, type PeerId, type Pin, UNNAMED } from '@pinset/interface'
 import { allocationsOf, awaitsProvenance, countText, isSharded, ownerToName, sizeText } from '@pinset/model'
 
 import { CommandError } from '../command-error.ts'
@@ -76,7 +76,7 @@ async function* newestVersions(requests: AsyncIterable<ListedRequest>): AsyncGen
   let newest: ListedRequest | undefined
   let versions = 0
   for await (const request of requests) {
-    if (request.name === '' || request.name !== newest?.name || request.owner !== newest.owner) {
+    if (request.name === UNNAMED || request.name !== newest?.name || request.owner !== newest.owner) {
       if (newest !== undefined) yield { ...newest, versions }
       newest = request
       versions = 0
@@ -103,7 +103,7 @@ async function namesToRows(names: AsyncIterable<Named>): Promise<Row[]> {
   const rows = await Array.fromAsync(names, (named) => ({
     ...named,
     ownerName: ownerToName(named.owner),
-    versionsText: named.name === '' ? '' : `${named.versions}`,
+    versionsText: named.name === UNNAMED ? '' : `${named.versions}`,
     addedMs: named.createdMs,
   }))
   return rows.sort(byName)
@@ -184,7 +184,7 @@ async function showPin(context: Context, what: string): Promise<void> {
     ['CID', cid.toString()],
     ['SIZE', sizeText(bytes)],
     ['PEERS', pin.placement.kind !== 'peers' ? allocationsText(pin, peers) : peersText(allocationsOf(pin), peers)],
-    ['REPLICATION', max === -1 ? '' : replicationText({ min, max })],
+    ['REPLICATION', max === ALL_PEERS ? '' : replicationText({ min, max })],
     ['PREFERRED', peersText(pin.userAllocations, peers)],
     ['VISIBILITY', reason === 'parent' ? 'public, because a public pin contains it' : visibility + condition],
     ['MODE', pin.mode === 'direct' ? 'direct: only the first block' : ''],

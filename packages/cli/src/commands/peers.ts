@@ -4,6 +4,7 @@ import { PEER, PEER_IDENTITY } from '@pinset/endpoints'
 import {
   type MemberSettingsChange,
   type MemberStatus,
+  NO_ERROR,
   type PeerId,
   type PeerIdentity,
   type PeerInfo,
@@ -206,7 +207,7 @@ async function listPeers(context: Context): Promise<void> {
   const remarks = ({ id, tags }: PeerInfo): string =>
     [votes.get(id) === 'voter' ? '' : votes.get(id), tagsText(tags)].filter(Boolean).join(', ')
   const address = ({ addresses, error }: PeerInfo): string =>
-    error === '' ? withoutPeerId(addresses[0] ?? '') : 'does not answer'
+    error === NO_ERROR ? withoutPeerId(addresses[0] ?? '') : 'does not answer'
   const columns: readonly Column<PeerInfo>[] = [
     { title: 'NAME', least: 12, cell: ({ name }) => name },
     { title: 'PINS', least: 12, cell: ({ pins }) => (pins === null ? '' : pinCountsText(pins)) },

@@ -1,6 +1,7 @@
 /** `pinset pin set`. */
 import type { FoundPin, ListedRequest, RequestChange } from '@pinset/client'
 import { LISTED_REQUEST } from '@pinset/endpoints'
+import { ALL_PEERS, KEEP_ALL } from '@pinset/interface'
 import { countText, visibilityOf } from '@pinset/model'
 
 import { CommandError, refusal } from '../command-error.ts'
@@ -131,7 +132,7 @@ function changeText(request: ListedRequest, change: RequestChange, isStillPublic
       (expireAtMs === null ? 'never expires' : `expires at ${dateText(expireAtMs)} UTC`),
     change.mode !== undefined && (request.mode === 'direct' ? 'keeps only its first block' : 'keeps all blocks'),
     change.metadata !== undefined && `has the metadata ${tagsText(request.metadata)}`,
-    change.keep !== undefined && `keeps ${keep === 0 ? 'all versions' : countText(keep, 'version')}`,
+    change.keep !== undefined && `keeps ${keep === KEEP_ALL ? 'all versions' : countText(keep, 'version')}`,
     change.visibility === 'public' && 'is public: every IPFS node that knows the CID can get it',
     change.visibility === 'private' &&
       (isStillPublic
@@ -154,6 +155,6 @@ function copiesText({
   if (isSharded === true) return `asks for ${wanted} for each of its shards`
 
   const copies = allocations.length || -1
-  if (max === -1 || (copies !== -1 && copies <= max)) return `will be kept on ${wanted}`
+  if (max === ALL_PEERS || (copies !== ALL_PEERS && copies <= max)) return `will be kept on ${wanted}`
   return `asks for ${wanted}, but another pin keeps the content on ${replicationText({ min: copies, max: copies })}`
 }

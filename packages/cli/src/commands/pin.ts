@@ -1,5 +1,6 @@
 /** `pinset pin`, with `pin add` and `pin update`. */
 import type { ListedRequest } from '@pinset/client'
+import { KEEP_ALL, UNNAMED } from '@pinset/interface'
 import { parseContentAddress } from '@pinset/model'
 
 import type { Command, Flags } from '../command.ts'
@@ -94,7 +95,7 @@ async function addPin(context: Context, what: string, flags: AddPinFlags): Promi
   const found = await names.findContent(path)
 
   // Only the peer knows the CID of a path.
-  const filters = typeof found === 'string' ? { name: flags.name ?? '' } : { cid: found }
+  const filters = typeof found === 'string' ? { name: flags.name ?? UNNAMED } : { cid: found }
   const before = flags.expireIn === undefined ? [] : await names.requests(filters)
 
   const { owner } = context.options
@@ -121,7 +122,7 @@ async function addPin(context: Context, what: string, flags: AddPinFlags): Promi
 /** If the name has other versions, says whether this one is the newest, and what its domains serve. */
 async function noteNewVersion(context: Context, request: ListedRequest, minRevision: number): Promise<void> {
   const { id, name, owner } = request
-  if (name === '') return
+  if (name === UNNAMED) return
 
   const [newest, previous] = await context.names.requests({ name, owner, limit: 2, minRevision })
   if (previous === undefined) return
@@ -135,8 +136,8 @@ async function updatePin(context: Context, oldText: string, what: string, flags:
   const { owner } = context.options
   const { cid: pinUpdate, request } = await names.findWhole(oldText, { isChange: true })
   const own = request === undefined ? await names.ownRequests(pinUpdate) : [request]
-  const old = own.toSorted((a, b) => b.createdMs - a.createdMs).find(({ name }) => name !== '') ?? own[0]
-  const name = flags.name ?? old?.name ?? ''
+  const old = own.toSorted((a, b) => b.createdMs - a.createdMs).find(({ name }) => name !== UNNAMED) ?? own[0]
+  const name = flags.name ?? old?.name ?? UNNAMED
 
   const { path, ...origin } = splitUrl(what)
   const options = {
@@ -158,5 +159,5 @@ async function updatePin(context: Context, oldText: string, what: string, flags:
 
   const list = commandText('status', owner, versionText(old))
   // With retention, the cluster removes old versions by itself.
-  if (old.keep === 0 || name !== old.name) context.note(`the old version is still pinned; see ${list}`)
+  if (old.keep === KEEP_ALL || name !== old.name) context.note(`the old version is still pinned; see ${list}`)
 }

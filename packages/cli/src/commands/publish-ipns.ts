@@ -7,7 +7,7 @@ import {
   publicationText,
   volunteerCommand,
 } from '@pinset/endpoints'
-import { isErrno, messageOf } from '@pinset/interface'
+import { isErrno, messageOf, NO_PROBLEM } from '@pinset/interface'
 import { ownerToName } from '@pinset/model'
 import { rm, writeFile } from 'node:fs/promises'
 
@@ -41,7 +41,7 @@ export async function publishIpns(context: Context, what: NewPublication, flags:
 
   const privateKey = flags.key && (await bytesFrom(flags.key, context.io, 'key')).toString('base64')
   const { publication } = await context.client.addPublication({ ...what, privateKey })
-  await context.print(PUBLICATION.write(publication), visible(publicationText({ ...publication, problem: '' })))
+  await context.print(PUBLICATION.write(publication), visible(publicationText({ ...publication, problem: NO_PROBLEM })))
 
   if (flags.exportKey !== undefined) await saveKey(context, publication, flags.exportKey)
   if (!context.json) await printAddress(context, publication)

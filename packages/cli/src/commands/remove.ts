@@ -2,7 +2,7 @@
  * `pinset rm`, and the same as `pinset pin rm`. They remove requests. The content stays while another request wants it.
  */
 import type { IpfsPath, ListedRequest, PinsetClient } from '@pinset/client'
-import type { Pin } from '@pinset/interface'
+import { KEEP_ALL, NO_REVISION, type Pin, UNNAMED } from '@pinset/interface'
 import { attempt, countText, nameKey, toPlacement, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -75,7 +75,7 @@ class Remover {
 
   async run(wanted: readonly string[]): Promise<void> {
     const { keep } = this.#flags
-    if (keep === 0) throw new CommandError('--keep all removes nothing; write a number of versions')
+    if (keep === KEEP_ALL) throw new CommandError('--keep all removes nothing; write a number of versions')
 
     const removals = await this.#findAll(wanted)
     const successor = await this.#findSuccessor()
@@ -203,7 +203,7 @@ class Remover {
     }
 
     for (const request of old.toSorted((a, b) => a.version - b.version)) {
-      yield { pin: requestToPin(request), requests: [request], revision: 0 }
+      yield { pin: requestToPin(request), requests: [request], revision: NO_REVISION }
     }
   }
 
@@ -265,22 +265,22 @@ class Remover {
     const cid = removed.cid.toString()
     const reader = await this.#names.owner()
     const { owner, createdMs } = 'id' in removed ? removed : { owner: reader, createdMs: 0 }
-    const [newest] = name === '' ? [] : await this.#names.requests({ name, owner, limit: 1 })
+    const [newest] = name === UNNAMED ? [] : await this.#names.requests({ name, owner, limit: 1 })
     const undelete = (options: readonly string[], what: string): string =>
       commandText(['undelete', ...options].join(' '), owner === reader ? this.#context.options.owner : owner, what)
 
     const versions = byName.get(nameKey({ owner, name })) ?? []
-    if ('id' in removed && name !== '' && newest === undefined && versions.length > 1) {
+    if ('id' in removed && name !== UNNAMED && newest === undefined && versions.length > 1) {
       const hint = removed === versions.at(-1) ? `; to bring all versions back: ${undelete(['--all'], name)}` : ''
       return `removed ${requestText(removed, reader)}${hint}`
     }
 
     const isSimple = !('id' in removed) || (newest === undefined && removed.version <= 1 && owner === reader)
-    const text = `removed ${isSimple || name === '' ? name || cid : requestText(removed, reader)}`
+    const text = `removed ${isSimple || name === UNNAMED ? name || cid : requestText(removed, reader)}`
 
     // A later version has this content.
     if (rest.some((other) => other.name === name && other.owner === owner && other.createdMs >= createdMs)) return text
-    return `${text}; to bring it back: ${undelete(undoOptions(removed, newest), isSimple && name !== '' ? name : cid)}`
+    return `${text}; to bring it back: ${undelete(undoOptions(removed, newest), isSimple && name !== UNNAMED ? name : cid)}`
   }
 }
 

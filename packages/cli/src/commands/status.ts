@@ -1,7 +1,7 @@
 /** `pinset status` and `pinset recover`. */
 import type { FoundPin } from '@pinset/client'
 import { PIN_STATUS, STATUS_FILTER } from '@pinset/endpoints'
-import { type GlobalPinInfo } from '@pinset/interface'
+import { type GlobalPinInfo, UNNAMED } from '@pinset/interface'
 import { FAILED_STATUSES, isSpare, silentNames } from '@pinset/model'
 
 import { CommandError } from '../command-error.ts'
@@ -129,7 +129,7 @@ async function* withVersions(context: Context, infos: AsyncIterable<GlobalPinInf
 
   const { names } = context
   for (const [name, group] of Map.groupBy(first, (info) => info.name)) {
-    const requests = name === '' || group.length === 1 ? [] : await names.requests({ name })
+    const requests = name === UNNAMED || group.length === 1 ? [] : await names.requests({ name })
     for (const info of group) {
       const request = requests.find(({ cid }) => cid.equals(info.cid))
       yield request === undefined ? info : { ...info, name: requestText(request, await names.owner()) }

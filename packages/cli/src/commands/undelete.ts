@@ -8,6 +8,8 @@ import {
   QuotaExceededError,
   RefusedError,
   SecretFilesError,
+  UNNAMED,
+  UNNUMBERED,
 } from '@pinset/interface'
 import { attempt, countText, ownerToName, parseCid, sizeText, visibilityOf } from '@pinset/model'
 
@@ -52,7 +54,7 @@ async function listRemoved(context: Context): Promise<void> {
   if (context.json) return await context.printAll(removed, REMOVED_REQUEST.write)
 
   const columns: readonly Column<RemovedRequest>[] = [
-    { title: 'NAME', least: 12, cell: (each) => (each.name === '' ? '' : labelOf(each)) },
+    { title: 'NAME', least: 12, cell: (each) => (each.name === UNNAMED ? '' : labelOf(each)) },
     { title: 'OWNER', least: 5, cell: ({ owner }) => ownerToName(owner) },
     { title: 'REMOVED', least: 19, cell: ({ removedMs }) => dateText(removedMs) },
     { title: 'SIZE', least: 8, cell: ({ bytes }) => (context.isTerminal ? sizeText(bytes) : `${bytes ?? ''}`) },
@@ -111,7 +113,7 @@ function findMatches(all: readonly RemovedRequest[], text: string): readonly Rem
   const cid = attempt(() => parseCid(text))
   const matches =
     cid === undefined
-      ? all.filter((each) => each.name !== '' && [each.name, labelOf(each)].includes(text))
+      ? all.filter((each) => each.name !== UNNAMED && [each.name, labelOf(each)].includes(text))
       : all.filter((each) => each.cid.equals(cid))
   if (matches.length === 0) {
     throw refusal(`${text} is not among your removed pins; \`pinset undelete\` lists them, with their owners`)
@@ -120,6 +122,6 @@ function findMatches(all: readonly RemovedRequest[], text: string): readonly Rem
 }
 
 function labelOf({ name, version, cid }: Pick<RemovedRequest, 'cid' | 'name' | 'version'>): string {
-  if (name === '') return cid.toString()
-  return version === 0 ? name : `${name}@${version}`
+  if (name === UNNAMED) return cid.toString()
+  return version === UNNUMBERED ? name : `${name}@${version}`
 }

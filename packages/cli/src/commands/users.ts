@@ -1,6 +1,13 @@
 /** `pinset users`: who may use the HTTP API from other machines, and how much they may store. */
 import { ADDED_USER, ME, USER } from '@pinset/endpoints'
-import { type OwnerUsage, type QuotaChange, type Scope, SCOPES, type UserWithUsage } from '@pinset/interface'
+import {
+  ADMIN_OWNER,
+  type OwnerUsage,
+  type QuotaChange,
+  type Scope,
+  SCOPES,
+  type UserWithUsage,
+} from '@pinset/interface'
 import { bytesText, numberText, ownerToName, parseBytes, usageText } from '@pinset/model'
 import { InvalidArgumentError } from 'commander'
 
@@ -132,7 +139,7 @@ async function addUser(context: Context, name: string, flags: AddFlags): Promise
 
   // A removed user of the same name may have left pins.
   const usage = await tryFindUser(context, name)
-  if (usage === undefined || usage.owner === '') return
+  if (usage === undefined || usage.owner === ADMIN_OWNER) return
   if (usage.pins > 0 || usage.maxPins !== null || usage.maxBytes !== null) context.note(ownerUsageText(usage))
   if (usage.pins === 0) await noteRemovedPins(context, usage.owner)
 }
@@ -211,7 +218,8 @@ function rightsText(
   { name, scope, owner }: Pick<UserWithUsage, 'name' | 'scope' | 'owner'>,
   seesAllOwners = false,
 ): string {
-  const whose = owner === name ? 'their own pins' : `the pins of ${owner || 'the administrators'}`
+  const whose =
+    owner === name ? 'their own pins' : `the pins of ${owner === ADMIN_OWNER ? 'the administrators' : owner}`
   return {
     read: 'see everything',
     add: `add and list ${whose}`,
@@ -221,7 +229,7 @@ function rightsText(
 }
 
 function ownerUsageText(usage: OwnerUsage): string {
-  return `${usage.owner === '' ? 'The administrators use' : `${usage.owner} uses`} ${usageText(usage)}.`
+  return `${usage.owner === ADMIN_OWNER ? 'The administrators use' : `${usage.owner} uses`} ${usageText(usage)}.`
 }
 
 function shareText(used: number, max: number | null, toText: (amount: number) => string): string {

@@ -1,6 +1,6 @@
 /** `pinset verify`. */
 import { PINSET_AGREEMENT, VERIFICATION } from '@pinset/endpoints'
-import { type PeerVerification, type PinInfo, type PinsetAgreement } from '@pinset/interface'
+import { NO_ERROR, type PeerVerification, type PinInfo, type PinsetAgreement } from '@pinset/interface'
 import { countText, hasCopy, nameOf } from '@pinset/model'
 
 import { refusal } from '../command-error.ts'
@@ -77,7 +77,7 @@ async function verifyContent(context: Context, pins: readonly string[]): Promise
 
   const failure = findFailure(peers)
   if (failure !== undefined) {
-    const checked = new Set(peers.flatMap(({ peerId, error }) => (error === '' ? peerId : [])))
+    const checked = new Set(peers.flatMap(({ peerId, error }) => (error === NO_ERROR ? peerId : [])))
     const { details } = await countSoundCopies(context, cids, (peer) => checked.has(peer.peerId) && hasCopy(peer))
     throw refusal(failure, details)
   }
@@ -105,7 +105,7 @@ function findFailure(peers: readonly PeerVerification[]): string | undefined {
   if (peers.some(({ missing }) => missing > 0)) {
     return 'some peers have lost pins, and fetch them again; `pinset status` shows the progress'
   }
-  if (peers.some(({ error }) => error !== '')) {
+  if (peers.some(({ error }) => error !== NO_ERROR)) {
     return 'some peers could not check their content; the lines above show the reasons'
   }
   return undefined

@@ -1,6 +1,7 @@
 /** `pinset versions`, `pinset diff`, `pinset rollback` and `pinset rename`. */
 import type { ListedRequest } from '@pinset/client'
 import { LISTED_REQUEST } from '@pinset/endpoints'
+import { KEEP_ALL } from '@pinset/interface'
 import { countText, ownerToName, sizeText, visibilityOf } from '@pinset/model'
 import { InvalidArgumentError } from 'commander'
 
@@ -51,7 +52,7 @@ async function listVersions(context: Context, text: string, flags: ReadFlags): P
     owner !== (await names.owner()) && `belongs to ${ownerToName(owner)}`,
     source !== '' && `comes from ${source}`,
     nameVisibility === 'public' && 'makes new versions public',
-    `keeps ${keep === 0 ? 'all versions' : countText(keep, 'version')}`,
+    `keeps ${keep === KEEP_ALL ? 'all versions' : countText(keep, 'version')}`,
   ]
   context.note(`${name} ${facts.filter(Boolean).join(', and ')}`)
   await noteDomains(context, [request])

@@ -1,6 +1,6 @@
 /** The options and the output that all commands share which change a pin. */
 import { PIN } from '@pinset/endpoints'
-import type { Pin } from '@pinset/interface'
+import { ALL_PEERS, type Pin } from '@pinset/interface'
 
 import type { Flags } from '../command.ts'
 import type { Context } from '../context.ts'
@@ -38,7 +38,7 @@ export async function waitAndPrint(
   { pin, revision, target }: { readonly pin: Pin; readonly revision: number; readonly target: 'pinned' | 'unpinned' },
 ): Promise<void> {
   // A pin is complete when it has reached its lower replication factor.
-  const limit = flags.waitLimit ?? (target === 'pinned' ? pin.replicationFactorMin : -1)
+  const limit = flags.waitLimit ?? (target === 'pinned' ? pin.replicationFactorMin : ALL_PEERS)
   const wait = { target, limit, timeoutMs: flags.waitTimeout, minRevision: revision }
   const end = flags.wait === true ? await waitForStatus(context, pin, wait) : undefined
 

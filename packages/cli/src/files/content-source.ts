@@ -1,7 +1,7 @@
 /** Where `get`, `cat` and `ls` read: from a running peer, or from the directory of a stopped peer. */
 import type { PinsetClient } from '@pinset/client'
 import { type Block, createBlockReader, type GetBlock, IDENTITY } from '@pinset/dag'
-import type { ExportedRequest, ListedRequest } from '@pinset/interface'
+import { ADMIN_OWNER, type ExportedRequest, type ListedRequest, UNNAMED, UNNUMBERED } from '@pinset/interface'
 import { toListedRequest, toPlacement, versionNumbers } from '@pinset/model'
 import { freeAfterUse } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
@@ -91,7 +91,7 @@ export async function stoppedSource(context: Context, { directory, blocks }: Sto
     roots: () => store.roots(),
     requests,
     pins: () => requests(),
-    me: async () => ({ owner: '' }),
+    me: async () => ({ owner: ADMIN_OWNER }),
     reader: () => async (cid) => {
       const block = cid.multihash.code === IDENTITY ? cid.multihash.digest : await store.get(cid)
       if (block === undefined) throw new UnreadableError(`block ${cid.toString()} cannot be read from this disk`)
@@ -108,7 +108,7 @@ function numbered(requests: readonly ExportedRequest[]): ListedRequest[] {
     const numbers = versionNumbers(versions.map(({ version }) => version))
     return versions.map((request, at) => {
       const record = { pin: { ...request, placement: toPlacement(request), timestampMs: request.createdMs } }
-      return toListedRequest({ request, record }, request.name === '' ? 0 : (numbers[at] ?? 0))
+      return toListedRequest({ request, record }, request.name === UNNAMED ? UNNUMBERED : (numbers[at] ?? UNNUMBERED))
     })
   })
 }

@@ -1,6 +1,6 @@
 /** `pinset state import-blocks`. It takes only the blocks that pins need, and changes no pin. */
 import { listedPinReader } from '@pinset/endpoints'
-import { type ListedPin, type ListedRequest, type NameSettings, NO_SETTINGS } from '@pinset/interface'
+import { ADMIN_OWNER, type ListedPin, type ListedRequest, type NameSettings, NO_SETTINGS } from '@pinset/interface'
 import { cidKey, countText, isReservedOwner, nameKey, visibilityOf } from '@pinset/model'
 import { openSource, readList, type Source } from '@pinset/sources'
 
@@ -140,7 +140,10 @@ function noteSettings(
   requests: readonly ListedRequest[],
 ): void {
   const oldSettings = new Map(
-    oldPins.map(({ owner = '', name, nameSettings = NO_SETTINGS }) => [nameKey({ owner, name }), nameSettings]),
+    oldPins.map(({ owner = ADMIN_OWNER, name, nameSettings = NO_SETTINGS }) => [
+      nameKey({ owner, name }),
+      nameSettings,
+    ]),
   )
 
   const commands = new Set<string>()

@@ -2,6 +2,7 @@
  * The sources of `pinset state import URL` and `import-blocks`. The command reads them, so the peer needs no token
  * and no way to reach them.
  */
+import { ALL_PEERS } from '@pinset/interface'
 import { bytesText, countText, numberText } from '@pinset/model'
 import {
   type ContentSource,
@@ -20,7 +21,7 @@ import { someOf } from '../options/names.ts'
 import { tokenFrom } from '../options/secrets.ts'
 
 /** Without these options, the default of the cluster could send the blocks to other members. */
-const STAYS_HERE = { replicationFactorMin: -1, replicationFactorMax: -1 }
+const STAYS_HERE = { replicationFactorMin: ALL_PEERS, replicationFactorMax: ALL_PEERS }
 const MAKE_ROOM = 'the peers have too little room. Add machines with `pinset invite`, and run the command again'
 
 export interface RemoteSource extends Source {

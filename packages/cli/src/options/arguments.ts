@@ -3,7 +3,14 @@
  * name of the option.
  */
 import { type PinsetClient, splitPath } from '@pinset/client'
-import { InvalidRequestError, type PeerId, type PinOptions, type ReplicationFactors } from '@pinset/interface'
+import {
+  ALL_PEERS,
+  DEFAULT_FACTOR,
+  InvalidRequestError,
+  type PeerId,
+  type PinOptions,
+  type ReplicationFactors,
+} from '@pinset/interface'
 import { nameToOwner, parseContentAddress, parseDuration } from '@pinset/model'
 import { InvalidArgumentError } from 'commander'
 
@@ -77,11 +84,11 @@ export function integer(text: string): number {
 /**
  * A number of peers.
  *
- * @returns −1 for `all`, and undefined for a wrong text.
+ * @returns `ALL_PEERS` for `all`, and undefined for a wrong text.
  */
 function parseFactor(text: string): number | undefined {
   const factor = text === 'all' ? -1 : Number(text)
-  return /^(?:all|-?\d{1,9})$/u.test(text) && factor >= -1 ? factor : undefined
+  return /^(?:all|-?\d{1,9})$/u.test(text) && factor >= ALL_PEERS ? factor : undefined
 }
 
 function replicationFactor(text: string): number {
@@ -90,19 +97,19 @@ function replicationFactor(text: string): number {
   return factor
 }
 
-/** Reads `2`, `2..3` or `all`. For `all`, both factors are −1. */
+/** Reads `2`, `2..3` or `all`. For `all`, both factors are `ALL_PEERS`. */
 export function replicationFactors(text: string): ReplicationFactors {
   const [min = '', max = min, ...rest] = text.split('..')
-  const factors = { min: parseFactor(min) ?? 0, max: parseFactor(max) ?? 0 }
+  const factors = { min: parseFactor(min) ?? DEFAULT_FACTOR, max: parseFactor(max) ?? DEFAULT_FACTOR }
 
-  const isOrdered = factors.min <= factors.max && (factors.min === -1) === (factors.max === -1)
-  if (rest.length === 0 && factors.min !== 0 && isOrdered) return factors
+  const isOrdered = factors.min <= factors.max && (factors.min === ALL_PEERS) === (factors.max === ALL_PEERS)
+  if (rest.length === 0 && factors.min !== DEFAULT_FACTOR && isOrdered) return factors
   throw new InvalidArgumentError('write a number of peers such as 2, a range such as 2..3, or all')
 }
 
 /** The same for one pin. `0` means the setting of the cluster, as in `ipfs-cluster-ctl`. */
 function replicationOfPin(text: string): ReplicationFactors {
-  return text === '0' ? { min: 0, max: 0 } : replicationFactors(text)
+  return text === '0' ? { min: DEFAULT_FACTOR, max: DEFAULT_FACTOR } : replicationFactors(text)
 }
 
 /** Collects a repeatable option. */

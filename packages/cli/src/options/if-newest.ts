@@ -1,6 +1,7 @@
 /** `--if-newest`: lets two deployments notice each other. */
 import type { ListedRequest } from '@pinset/client'
 import { cidFromText } from '@pinset/endpoints'
+import { ADMIN_OWNER } from '@pinset/interface'
 import { ownerToName } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -58,7 +59,7 @@ export async function explainingConflict<Value>(
 
 function movedText(newest: ListedRequest): string {
   const { owner, name, cid, createdMs, source } = newest
-  const who = owner === '' ? 'an administrator' : ownerToName(owner)
+  const who = owner === ADMIN_OWNER ? 'an administrator' : ownerToName(owner)
   const details = [versionText(newest), `${dateText(createdMs)} UTC`, ...(source === '' ? [] : [`source ${source}`])]
   return `${who} has moved ${name} to ${cid.toString()} (${details.join(', ')})`
 }

@@ -1,5 +1,5 @@
 /** Describes events of the cluster in sentences, such as `nas has photos`. Leaves out what a person knows already. */
-import type { ClusterEvent, MemberStatus, PeerId } from '@pinset/interface'
+import { type ClusterEvent, type MemberStatus, type PeerId, UNNAMED } from '@pinset/interface'
 import { nameOf, obstacleText } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
@@ -103,7 +103,7 @@ function changeText(before: MemberStatus | undefined, member: MemberStatus): str
 
 /** `photos (bafybeigdyrzt5s…)`. A CID without a name is complete, so that it can be copied. */
 function titleOf(cid: CID, name: string): string {
-  return name === '' ? cid.toString() : `${name} (${cut(cid.toString(), CID_CHARACTERS)})`
+  return name === UNNAMED ? cid.toString() : `${name} (${cut(cid.toString(), CID_CHARACTERS)})`
 }
 
 /** The name of the user who has made the change. */

@@ -1,15 +1,18 @@
 /** Text for people, in the formats of `ipfs-cluster-ctl`. */
-import type {
-  ClusterStatus,
-  FeatureProblem,
-  GlobalPinInfo,
-  ListedRequest,
-  MemberLog,
-  MemberStatus,
-  PeerInfo,
-  Pin,
-  PinCounts,
-  ReplicationFactors,
+import {
+  ALL_PEERS,
+  type ClusterStatus,
+  type FeatureProblem,
+  type GlobalPinInfo,
+  type ListedRequest,
+  type MemberLog,
+  type MemberStatus,
+  NO_ERROR,
+  type PeerInfo,
+  type Pin,
+  type PinCounts,
+  type ReplicationFactors,
+  UNNAMED,
 } from '@pinset/interface'
 import {
   allocationsOf,
@@ -63,7 +66,7 @@ function lines(...texts: readonly string[]): string {
 
 /** Describes a peer in several lines, like `ipfs-cluster-ctl id`. */
 export function peerText(peer: PeerInfo): string {
-  if (peer.error !== '') return visible(`${peer.id} | ERROR: ${peer.error}`)
+  if (peer.error !== NO_ERROR) return visible(`${peer.id} | ERROR: ${peer.error}`)
 
   const ipfs =
     peer.ipfs === null
@@ -86,7 +89,9 @@ export function resultsText<Peer extends NamedPeer & { readonly error: string }>
   toText: (peer: Peer) => string,
 ): string {
   const sorted = peers.toSorted(byPeerName)
-  return lines(...sorted.map((peer) => `${nameOf(peer)}: ${peer.error === '' ? toText(peer) : `ERROR: ${peer.error}`}`))
+  return lines(
+    ...sorted.map((peer) => `${nameOf(peer)}: ${peer.error === NO_ERROR ? toText(peer) : `ERROR: ${peer.error}`}`),
+  )
 }
 
 /** `rack=2, site=berlin` */
@@ -110,10 +115,10 @@ function addressLines(addresses: readonly string[]): string[] {
 export function statusText(info: GlobalPinInfo): string {
   const peers = [...info.peers].sort((a, b) => byName({ name: a.peerName }, { name: b.peerName }))
   return lines(
-    `${info.cid.toString()}${info.name === '' ? '' : ` | ${info.name}`}:`,
+    `${info.cid.toString()}${info.name === UNNAMED ? '' : ` | ${info.name}`}:`,
     ...peers.map((peer) => {
       const name = nameOf(peer).padEnd(20)
-      const error = peer.error === '' ? '' : `: ${peer.error}`
+      const error = peer.error === NO_ERROR ? '' : `: ${peer.error}`
       const { progress, attemptCount, priorityPin } = peer
       const details = [
         `${new Date(peer.timestampMs).toISOString().slice(0, 19)}Z`,
@@ -128,7 +133,7 @@ export function statusText(info: GlobalPinInfo): string {
 
 /** Describes a pin in one line, like `ipfs-cluster-ctl pin ls`. */
 export function pinText(pin: Pin): string {
-  const everywhere = pin.replicationFactorMin === -1 && pin.replicationFactorMax === -1
+  const everywhere = pin.replicationFactorMin === ALL_PEERS && pin.replicationFactorMax === ALL_PEERS
   return [
     pin.cid.toString(),
     visible(pin.name),
@@ -146,7 +151,7 @@ export function pinText(pin: Pin): string {
 
 /** `photos@3`, or the CID of a request without a name. Every command for pins accepts this text. */
 export function versionText({ name, version, cid }: Pick<ListedRequest, 'name' | 'version' | 'cid'>): string {
-  return name === '' ? cid.toString() : `${name}@${version}`
+  return name === UNNAMED ? cid.toString() : `${name}@${version}`
 }
 
 /**
@@ -155,7 +160,7 @@ export function versionText({ name, version, cid }: Pick<ListedRequest, 'name' |
  * @param reader - the owner that needs no mention.
  */
 export function requestText(request: ListedRequest, reader: string): string {
-  const text = request.name === '' ? 'a pin without a name' : versionText(request)
+  const text = request.name === UNNAMED ? 'a pin without a name' : versionText(request)
   return request.owner === reader ? text : `${text} of ${ownerToName(request.owner)}`
 }
 
@@ -194,7 +199,9 @@ export function clusterText(status: ClusterStatus, logs: readonly MemberLog[], c
     ...copyTexts.map((text) => `copies  ${text}`),
     ...obstacleTexts(status.members).map((text) => `member  ${text}`),
     ...connectionSentences(status).map((sentence) => `network ${sentence}`),
-    ...(status.replication.max === -1 ? [] : [`pins    new pins are kept on ${replicationText(status.replication)}`]),
+    ...(status.replication.max === ALL_PEERS
+      ? []
+      : [`pins    new pins are kept on ${replicationText(status.replication)}`]),
     ...(status.visibility === 'public' ? [`pins    ${PUBLIC_BY_DEFAULT}`] : []),
     ...[...(status.ipfsDisconnections ?? []), ...(status.ipfsProblems ?? [])].map(
       ({ message }) => `ipfs    ${message}`,
@@ -289,7 +296,7 @@ let collator: Intl.Collator | undefined
 /** Sorts `photos2` before `photos10`, and items without a name last. */
 export function byName(a: { readonly name: string }, b: { readonly name: string }): number {
   collator ??= new Intl.Collator('en', { numeric: true })
-  return Number(a.name === '') - Number(b.name === '') || collator.compare(a.name, b.name)
+  return Number(a.name === UNNAMED) - Number(b.name === UNNAMED) || collator.compare(a.name, b.name)
 }
 
 export function byPeerName(a: NamedPeer, b: NamedPeer): number {
@@ -324,7 +331,7 @@ export function untilText(timeMs: number, nowMs: number): string {
 
 /** For example `2 to 3 peers`, `1 peer` or `all peers`. */
 export function replicationText({ min, max }: ReplicationFactors): string {
-  if (max === -1) return 'all peers'
+  if (max === ALL_PEERS) return 'all peers'
   return min === max ? countText(min, 'peer') : `${min} to ${countText(max, 'peer')}`
 }
 

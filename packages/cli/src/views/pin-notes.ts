@@ -1,6 +1,6 @@
 /** Tells people when a pin is not what they may expect. */
 import type { DomainStatus, ListedRequest } from '@pinset/client'
-import { type GlobalPinInfo, type OwnedName, type Pin, ROUTING_IS_OFF } from '@pinset/interface'
+import { ALL_PEERS, type GlobalPinInfo, type OwnedName, type Pin, ROUTING_IS_OFF, UNNAMED } from '@pinset/interface'
 import { awaitsProvenance, visibilityOf } from '@pinset/model'
 
 import type { Context } from '../context.ts'
@@ -93,7 +93,7 @@ function strongerEffects(flags: PinFlags, request: ListedRequest, other: ListedR
   const { replicationFactorMin: min, replicationFactorMax: max, expireAtMs } = request
   const wanted = { min: other.replicationFactorMin, max: other.replicationFactorMax }
   const hasFactors = (flags.replication ?? flags.replicationMin ?? flags.replicationMax) !== undefined
-  const hasMoreCopies = max !== -1 && (wanted.max === -1 || wanted.max > max || wanted.min > min)
+  const hasMoreCopies = max !== ALL_PEERS && (wanted.max === ALL_PEERS || wanted.max > max || wanted.min > min)
   const staysLonger = flags.expireIn !== undefined && (other.expireAtMs ?? Infinity) > (expireAtMs ?? Infinity)
 
   return [
@@ -110,7 +110,7 @@ export async function noteDomains(context: Context, names: readonly OwnedName[])
   if (context.json) return
 
   for (const { owner, name } of new Map(names.map((each) => [`${each.owner}\0${each.name}`, each])).values()) {
-    if (name === '') continue
+    if (name === UNNAMED) continue
     const domains = await Array.fromAsync(context.client.domains({ owner, name })).catch(() => undefined)
     if (domains === undefined) return
 

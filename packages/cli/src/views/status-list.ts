@@ -1,6 +1,6 @@
 /** Prints the status of pins: a table of many pins, or all peers of one. */
 import { PIN_STATUS } from '@pinset/endpoints'
-import { type GlobalPinInfo, type PinInfo, type Visibility } from '@pinset/interface'
+import { type GlobalPinInfo, NO_ERROR, type PinInfo, UNNAMED, type Visibility } from '@pinset/interface'
 import {
   bytesText,
   countCopies,
@@ -116,7 +116,7 @@ async function printPeerTable(context: Context, info: GlobalPinInfo): Promise<vo
 
   const copies = countCopies(info)
   const cid = info.cid.toString()
-  const title = info.name === '' ? cid : `${visible(info.name)} (${cid})`
+  const title = info.name === UNNAMED ? cid : `${visible(info.name)} (${cid})`
   const visibility = shownVisibility(info)
   await context.write(visibility === 'private' ? `${title}\n` : `${title}, ${visibility}\n`)
 
@@ -127,7 +127,7 @@ async function printPeerTable(context: Context, info: GlobalPinInfo): Promise<vo
 
   // Usually all peers have the same problem.
   for (const [error, peers] of Map.groupBy(rows, (peer) => (isSilent(peer) ? '' : peer.error))) {
-    if (error !== '') context.note(`${peers.map(nameOf).join(', ')}: ${error}`)
+    if (error !== NO_ERROR) context.note(`${peers.map(nameOf).join(', ')}: ${error}`)
   }
   if (disksText(copies) !== '') context.note(disksText(copies))
   if (!copies.isReachable && info.peers.some(({ copy }) => copy?.state === 'damaged')) {
@@ -169,7 +169,7 @@ function concernedPeers(info: Pick<GlobalPinInfo, 'allocations' | 'peers'>): rea
 export function problemsOf(info: Pick<GlobalPinInfo, 'allocations' | 'peers'>): string[] {
   return concernedPeers(info).flatMap((peer) => {
     if (isSilent(peer)) return `${nameOf(peer)} does not answer`
-    return peer.error === '' ? [] : `${nameOf(peer)}: ${peer.error}`
+    return peer.error === NO_ERROR ? [] : `${nameOf(peer)}: ${peer.error}`
   })
 }
 

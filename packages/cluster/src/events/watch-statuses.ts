@@ -2,7 +2,15 @@
  * Asks all members for which pins their status has changed. Members do not send this by themselves, so it costs nothing
  * while nobody reads.
  */
-import type { ClusterEvent, Consensus, Logger, PeerId, PinRecord, Rpc } from '@pinset/interface'
+import {
+  type ClusterEvent,
+  type Consensus,
+  type Logger,
+  type PeerId,
+  type PinRecord,
+  type Rpc,
+  UNNAMED,
+} from '@pinset/interface'
 import type { PinInfoResponse } from '@pinset/members'
 import { cidKey, isShard, rootsOfShard } from '@pinset/model'
 import { Worker } from '@pinset/resources'
@@ -103,6 +111,6 @@ function statusEvent(
   record: PinRecord | undefined,
   { status, error, progress }: PinInfoResponse,
 ): Extract<ClusterEvent, { kind: 'status' }> {
-  const named = record === undefined ? { name: '' } : { name: record.pin.name, requests: record.requests }
+  const named = record === undefined ? { name: UNNAMED } : { name: record.pin.name, requests: record.requests }
   return { kind: 'status', ...pin, ...named, status, error, ...(progress === undefined ? {} : { progress }) }
 }

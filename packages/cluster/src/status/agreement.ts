@@ -4,7 +4,14 @@
  * Members apply the log at different speeds, so their checksums are compared at the newest revision that all of them
  * know. They remember the checksums of some older revisions.
  */
-import type { AbortOptions, Consensus, PeerId, PinsetAgreement, Rpc } from '@pinset/interface'
+import {
+  type AbortOptions,
+  type Consensus,
+  NO_REVISION,
+  type PeerId,
+  type PinsetAgreement,
+  type Rpc,
+} from '@pinset/interface'
 import { askMembers } from '@pinset/members'
 import { CONSENSUS_METHODS } from '@pinset/replica/internal'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -38,7 +45,7 @@ export async function compareMembers(
 
     const known = [...checksums.values()]
     const revision = newestCommon(known, known.length)
-    if (revision === 0 && performance.now() < deadlineMs) {
+    if (revision === NO_REVISION && performance.now() < deadlineMs) {
       await sleep(PAUSE_MS, undefined, { signal })
       continue
     }

@@ -1,5 +1,13 @@
 /** Remembers when other members stopped answering, and other alerts. */
-import type { Alert, ClusterStatus, FeatureProblem, IpfsState, PeerId, PinCounts } from '@pinset/interface'
+import {
+  type Alert,
+  type ClusterStatus,
+  type FeatureProblem,
+  type IpfsState,
+  NO_ERROR,
+  type PeerId,
+  type PinCounts,
+} from '@pinset/interface'
 import { damageText, findSharedNodes, isSpare, nameOf, obstacleText, sharedNodeText } from '@pinset/model'
 
 const MAX_ALERTS = 1000
@@ -66,7 +74,7 @@ export function findIpfsProblems(states: readonly NodeState[]): readonly Problem
     const { peerId, ipfsError } = state
     const writeError = state.writeError ?? state.trackerError
     const name = nameOf(state)
-    if (ipfsError !== '') {
+    if (ipfsError !== NO_ERROR) {
       problems.push({ peerId, kind: 'ipfs', message: `the IPFS node of ${name} does not work: ${ipfsError}` })
     } else if (writeError !== undefined) {
       problems.push({ peerId, kind: 'ipfs', message: `${name} cannot store content: ${writeError}` })

@@ -1,5 +1,13 @@
 /** Counts the pins that lack copies, for summaries. */
-import type { AbortOptions, CopyCounts, Member, PeerId, PinRecord, PinsetView } from '@pinset/interface'
+import {
+  type AbortOptions,
+  type CopyCounts,
+  type Member,
+  NO_REVISION,
+  type PeerId,
+  type PinRecord,
+  type PinsetView,
+} from '@pinset/interface'
 import { canKeepCopies, type PeerResponse } from '@pinset/members'
 import {
   allocationsOf,
@@ -168,7 +176,7 @@ function withCounters(counts: Counts, view: PinsetView, reports: ReadonlyMap<Pee
     const { allocated, everywhere } = view.assignedTo(peerId)
     const { pinned = 0, pin_error: failed = 0 } = pins.byStatus
     const lacking = allocated + everywhere - pinned
-    if (lacking > counts.incomplete || revision === 0) counts.isExact = false
+    if (lacking > counts.incomplete || revision === NO_REVISION) counts.isExact = false
     counts.incomplete = Math.min(view.count, Math.max(counts.incomplete, lacking))
     if (!counts.isExact) counts.failed = Math.max(counts.failed, failed)
   }

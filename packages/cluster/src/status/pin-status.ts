@@ -11,16 +11,19 @@
  * - A removed peer gets `cluster_error` while the allocations name it, so that every count misses its copy.
  */
 import { pinsetPages } from '@pinset/consensus/internal'
-import type {
-  Consensus,
-  GlobalPinInfo,
-  Member,
-  PeerId,
-  PinInfo,
-  PinRecord,
-  PinStatus,
-  Rpc,
-  StatusFilter,
+import {
+  type Consensus,
+  type GlobalPinInfo,
+  type Member,
+  NO_ERROR,
+  NO_REVISION,
+  type PeerId,
+  type PinInfo,
+  type PinRecord,
+  type PinStatus,
+  type Rpc,
+  type StatusFilter,
+  UNNAMED,
 } from '@pinset/interface'
 import {
   askMember,
@@ -198,7 +201,7 @@ class Listing {
   async *#wholePinset(infos: ReadonlyMap<PeerId, PeerResponse>): AsyncGenerator<Page> {
     const lists = [...infos]
       // A member without an IPFS node, or that still searches for missed changes, cannot tell which pins are complete.
-      .filter(([, info]) => info.revision > 0 && info.ipfs !== null && isMostlyComplete(info))
+      .filter(([, info]) => info.revision !== NO_REVISION && info.ipfs !== null && isMostlyComplete(info))
       .map(([peerId, info]) => ({ peerId, info, pins: this.#unfinishedOn(peerId, UNFINISHED_STATUSES) }))
 
     const { minRevision, consistency, signal } = this.#filter
@@ -268,7 +271,7 @@ class Listing {
     return subjects.map(({ cid, revision, record }, row) => ({
       cid,
       revision,
-      name: record?.pin.name ?? '',
+      name: record?.pin.name ?? UNNAMED,
       allocations: allocationsOf(record?.pin),
       origins: record?.pin.origins ?? [],
       ...(record?.pin.visibility && { visibility: record.pin.visibility }),
@@ -378,7 +381,7 @@ function completeResponse(
   return {
     ...(isAllocatedTo(record.pin, peerId) ? { status: 'pinned', copy: { state: 'complete' } } : { status: 'remote' }),
     timestampMs: record.pin.timestampMs,
-    error: '',
+    error: NO_ERROR,
     attemptCount: 0,
     ipfsPeerId: ipfs?.id ?? '',
     ipfsAddresses: ipfs?.addresses ?? [],

@@ -1,5 +1,5 @@
 /** Field types that several messages of this package share. */
-import { PIN_LIMITS, PIN_MANY_LIMITS, type QuotaChange, USER_LIMITS } from '@pinset/interface'
+import { ALL_PEERS, PIN_LIMITS, PIN_MANY_LIMITS, type QuotaChange, USER_LIMITS } from '@pinset/interface'
 import { cidOfRequestId } from '@pinset/model'
 import { field } from '@pinset/protocol'
 import { LOG_LIMITS, logField } from '@pinset/replica/internal'
@@ -15,8 +15,7 @@ export const pinRequestId = field.text().refine((id) => cidOfRequestId(id) !== n
 
 export const origins = field.list(logField.address, PIN_LIMITS.maxOrigins)
 
-/** −1: all peers. */
-export const replicationFactor = field.int({ min: -1, max: LOG_LIMITS.maxMembers })
+export const replicationFactor = field.int({ min: ALL_PEERS, max: LOG_LIMITS.maxMembers })
 
 const VISIBILITIES = [undefined, 'private', 'public'] as const
 export const optionalVisibility = field

@@ -3,6 +3,7 @@
  * of its keys.
  */
 import {
+  ADMIN_OWNER,
   type ChangeOutcome,
   DEFAULT_PIN_OPTIONS,
   InvalidRequestError,
@@ -17,6 +18,7 @@ import {
   REQUEST_LIMITS,
   type Shard,
   type StoredRequest,
+  UNNUMBERED,
   type UnpinOutcome,
   USER_LIMITS,
 } from '@pinset/interface'
@@ -49,7 +51,7 @@ export interface LoggedRequest extends Omit<StoredRequest, 'bytes' | 'isForeign'
 
 /** Gives the missing fields their default values, and leaves out unknown fields. */
 export function toLoggedRequest(request: PinRequest): LoggedRequest {
-  const { owner = '', createdMs = 0, version = 0, isPartial = false } = request
+  const { owner = ADMIN_OWNER, createdMs = 0, version = UNNUMBERED, isPartial = false } = request
   const { cid, name, mode, replicationFactorMin, replicationFactorMax, userAllocations, expireAtMs } = request
   const { metadata, pinUpdate, origins, visibility, successor, causedByKeep, bytes, holders = [] } = request
   // oxfmt-ignore

@@ -1,5 +1,5 @@
 /** Chooses the peers for all shards of a pin, on the leader and before the log. */
-import type { PinRecord } from '@pinset/interface'
+import { ALL_PEERS, type PinRecord } from '@pinset/interface'
 import { shardsOf, sumBy } from '@pinset/model'
 import type { PrepareContext } from '@pinset/replica'
 
@@ -36,9 +36,9 @@ export async function allocateShards(
     return { ...shard, bytes, allocations }
   })
 
-  const min = Math.max(request.replicationFactorMin, record?.pin.replicationFactorMin ?? -1)
-  const max = Math.max(request.replicationFactorMax, record?.pin.replicationFactorMax ?? -1)
-  if (max === -1) return shards.map((shard) => ({ ...shard, allocations: [] }))
+  const min = Math.max(request.replicationFactorMin, record?.pin.replicationFactorMin ?? ALL_PEERS)
+  const max = Math.max(request.replicationFactorMax, record?.pin.replicationFactorMax ?? ALL_PEERS)
+  if (max === ALL_PEERS) return shards.map((shard) => ({ ...shard, allocations: [] }))
 
   const root = { cid: request.cid, bytes: sumBy(shards, ({ bytes = 0 }) => bytes) }
   // More copies of a sharded pin need room. Given shards come with their planned peers.

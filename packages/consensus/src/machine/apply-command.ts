@@ -3,7 +3,7 @@
  *
  * The checks have this order: the idempotency key, `ifModifiedIndex`, the name, the request itself.
  */
-import { type AppliedChange, NAME_CONFLICT, type PinManyOutcome } from '@pinset/interface'
+import { type AppliedChange, NAME_CONFLICT, NOT_PINNED_INDEX, type PinManyOutcome } from '@pinset/interface'
 import type { ApplyContext } from '@pinset/replica'
 import type { CID } from 'multiformats/cid'
 
@@ -84,7 +84,7 @@ function changeOne(
   { ifModifiedIndex }: PinsetCommand,
 ): KeyedOutcome {
   if (ifModifiedIndex !== null) {
-    const modifiedIndex = pins.get(listCids(request)[0] as CID)?.modifiedIndex ?? 0
+    const modifiedIndex = pins.get(listCids(request)[0] as CID)?.modifiedIndex ?? NOT_PINNED_INDEX
     if (modifiedIndex !== ifModifiedIndex) return { kind: 'conflict', modifiedIndex }
   }
 
@@ -106,7 +106,8 @@ function changeMany(
     if (since === null) return true
 
     const row = pins.get(cid)
-    const isAllowed = row === undefined ? since === 0 || request.kind !== 'pin-many' : row.modifiedIndex <= since
+    const isAllowed =
+      row === undefined ? since === NOT_PINNED_INDEX || request.kind !== 'pin-many' : row.modifiedIndex <= since
     if (!isAllowed) refusals.push({ cid, reason: REFUSALS.changedMeanwhile })
     return isAllowed
   }

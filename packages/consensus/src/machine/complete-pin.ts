@@ -3,6 +3,8 @@
  * allocations and the same options.
  */
 import {
+  ALL_PEERS,
+  DEFAULT_FACTOR,
   InvalidRequestError,
   NotFoundError,
   type PeerId,
@@ -138,7 +140,7 @@ export function completePin(request: LoggedRequest, context: CompletionContext):
   const present = allocated.length > 0 || related !== undefined ? allocated : request.allocations
 
   const { cid, userAllocations, bytes = find(cid)?.pin.bytes } = request
-  const needsRoom = find(cid)?.pin.replicationFactorMax === -1 ? false : undefined
+  const needsRoom = find(cid)?.pin.replicationFactorMax === ALL_PEERS ? false : undefined
   return {
     ...request,
     replicationFactorMin,
@@ -182,12 +184,12 @@ function factorsOf(
   defaults: ReplicationFactors,
 ): ReplicationFactors {
   let { min, max } = defaults
-  if (replicationFactorMin !== 0) min = replicationFactorMin
-  if (replicationFactorMax !== 0) max = replicationFactorMax
-  const fits = (min === -1) === (max === -1) && min <= max
-  if (!fits && replicationFactorMin === 0) {
+  if (replicationFactorMin !== DEFAULT_FACTOR) min = replicationFactorMin
+  if (replicationFactorMax !== DEFAULT_FACTOR) max = replicationFactorMax
+  const fits = (min === ALL_PEERS) === (max === ALL_PEERS) && min <= max
+  if (!fits && replicationFactorMin === DEFAULT_FACTOR) {
     min = max
-  } else if (!fits && replicationFactorMax === 0) {
+  } else if (!fits && replicationFactorMax === DEFAULT_FACTOR) {
     max = min
   } else if (!fits) {
     throw new InvalidRequestError(
@@ -198,5 +200,5 @@ function factorsOf(
 }
 
 function isEverywhere({ max }: ReplicationFactors): boolean {
-  return max === -1
+  return max === ALL_PEERS
 }

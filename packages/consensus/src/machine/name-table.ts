@@ -2,7 +2,14 @@
  * The settings of names. A name with settings accepts only writes that were decided from its present row. So no API,
  * and no peer that is behind, can go around the settings. The row counts the versions, and goes with the last one.
  */
-import type { NameUpdate, NameSettings, OwnedName, StoredRequest } from '@pinset/interface'
+import {
+  type NameSettings,
+  type NameUpdate,
+  type OwnedName,
+  type StoredRequest,
+  UNNAMED,
+  UNNUMBERED,
+} from '@pinset/interface'
 import { haveSameSettings, nameKey } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import type { ApplyContext, Table } from '@pinset/replica'
@@ -63,7 +70,7 @@ export class NameWriter {
   /** @param replaced - the request that `given` would replace. */
   allows(given: LoggedRequest, replaced: StoredRequest | undefined): boolean {
     const { names, request } = this.#command
-    if (given.name === '') return true
+    if (given.name === UNNAMED) return true
     if (findName(names, given) !== undefined) return findName(this.#current, given) !== undefined
 
     if (request.kind === 'pin') {
@@ -114,7 +121,7 @@ export class NameWriter {
    */
   record(changed: OwnedName, added: number, newest?: NewestVersion): void {
     const { owner, name } = changed
-    if (name === '') return
+    if (name === UNNAMED) return
 
     const { rows } = this.#context
     const row = this.#row(changed)
@@ -139,12 +146,12 @@ export class NameWriter {
   }
 
   #isSingleVersion({ name }: OwnedName): boolean {
-    return name !== '' && !this.#command.request.kind.endsWith('-many')
+    return name !== UNNAMED && !this.#command.request.kind.endsWith('-many')
   }
 
   #isNextVersion(request: OwnedName & Pick<StoredRequest, 'version'>): boolean {
     const { allowsNewerVersions, isNew } = this.#command
-    const asksForNumber = allowsNewerVersions !== undefined && request.version !== 0
+    const asksForNumber = allowsNewerVersions !== undefined && request.version !== UNNUMBERED
     return isNew && asksForNumber && this.#isSingleVersion(request)
   }
 

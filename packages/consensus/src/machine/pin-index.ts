@@ -4,7 +4,7 @@
  *
  * There is no index by allocation. One more key costs 9 µs on each peer, and every pin would need several.
  */
-import type { IndexedRequest, IndexKey, IndexRange, RequestSelection } from '@pinset/interface'
+import { type IndexedRequest, type IndexKey, type IndexRange, type RequestSelection, UNNAMED } from '@pinset/interface'
 import { cidFromBytes } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -107,7 +107,7 @@ export function listIndexKeys({ requests }: Pick<PinRow, 'requests'>): readonly 
   for (const { cid, owner, name, createdMs, expireAtMs, successor } of requests) {
     const age = LATEST_MS - createdMs
     keys.push({ index: 'owner', key: keyOf(owner, age, name, cid.bytes) })
-    if (name !== '') keys.push({ index: 'name', key: keyOf(name, owner, age, cid.bytes) })
+    if (name !== UNNAMED) keys.push({ index: 'name', key: keyOf(name, owner, age, cid.bytes) })
     if (successor !== undefined) keys.push({ index: 'successor', key: keyOf(successor, name, owner, age, cid.bytes) })
     dueMs = Math.min(dueMs, expireAtMs ?? Infinity)
   }

@@ -1,8 +1,11 @@
 /** Adds, changes and removes pin requests. A CID has a row exactly while it has a request. */
 import {
+  ADMIN_OWNER,
+  ALL_PEERS,
   type AppliedChange,
   type ChangeOutcome,
   MAX_ROW_BYTES,
+  NOT_PINNED_INDEX,
   type PinOutcome,
   type PinRecord,
   REQUEST_LIMITS,
@@ -122,7 +125,8 @@ export class PinWriter {
     const { isNew, isUpload, shards: placed } = this.#command
     const row = this.get(given.cid)
     const replaced = isNew ? undefined : replacedBy(given, row)
-    if (!this.names.allows(given, replaced)) return { kind: 'conflict', modifiedIndex: row?.modifiedIndex ?? 0 }
+    if (!this.names.allows(given, replaced))
+      return { kind: 'conflict', modifiedIndex: row?.modifiedIndex ?? NOT_PINNED_INDEX }
     if (replaced === undefined && isDenied(this.#command, given)) return refused(REFUSALS.denied)
     if (given.mode === 'direct' && replaced?.mode === 'recursive') return refused(REFUSALS.recursiveToDirect)
     if (row !== undefined && publishesMore(given, row, replaced)) return refused(REFUSALS.publishesMore)
@@ -342,12 +346,12 @@ function findShardRefusal(
   if (after.pin.placement.kind !== 'shards') return null
   if (after.pin.userAllocations.length > 0) return REFUSALS.shardsOnNamedPeers
   if (changes.some(({ row }) => row?.shards !== undefined)) return REFUSALS.changedMeanwhile
-  if (changes.some(({ row, next }) => row && isTooLarge(row, { ...row, ...next }, { owner: '' }))) {
+  if (changes.some(({ row, next }) => row && isTooLarge(row, { ...row, ...next }, { owner: ADMIN_OWNER }))) {
     return REFUSALS.tooManyRequests
   }
 
-  const wasSpread = before?.pin.placement.kind === 'shards' && before.pin.replicationFactorMax !== -1
-  if (wasSpread && after.pin.replicationFactorMax === -1) return REFUSALS.shardsEverywhere
+  const wasSpread = before?.pin.placement.kind === 'shards' && before.pin.replicationFactorMax !== ALL_PEERS
+  if (wasSpread && after.pin.replicationFactorMax === ALL_PEERS) return REFUSALS.shardsEverywhere
 
   const needsMore = after.pin.replicationFactorMin > (before?.pin.replicationFactorMin ?? 0)
   return needsMore && changes.some(lacksPeers) ? REFUSALS.shardsLackPeers : null
@@ -372,7 +376,7 @@ function isTooLarge(before: PinRow, after: PinRow, { owner }: Pick<StoredRequest
   const length = reservedRowBytes(after)
   if (length <= maxBytesPerCidAndOwner || length <= reservedRowBytes(before)) return false
 
-  const owned = owner === '' ? [] : after.requests.filter((request) => request.owner === owner)
+  const owned = owner === ADMIN_OWNER ? [] : after.requests.filter((request) => request.owner === owner)
   const ownedBytes = sumBy(owned, (request) => encodeRequest(request).length)
   return length > maxBytesPerCid || ownedBytes > maxBytesPerCidAndOwner
 }

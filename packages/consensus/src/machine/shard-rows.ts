@@ -4,7 +4,14 @@
  * Invariant: a shard has one request for each root that lists it, with the visibility and the replication factors of
  * this root. All peers keep the first shard, which is the top.
  */
-import { DEFAULT_PIN_OPTIONS, type Pin, SHARD_OWNER, type StoredRequest } from '@pinset/interface'
+import {
+  ALL_PEERS,
+  DEFAULT_PIN_OPTIONS,
+  type Pin,
+  SHARD_OWNER,
+  type StoredRequest,
+  UNNUMBERED,
+} from '@pinset/interface'
 import { cidKey, cidText, shardsOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -92,11 +99,11 @@ function createRequest(root: Pin, cid: CID, { isTop }: { readonly isTop: boolean
     cid,
     owner: SHARD_OWNER,
     name: cidText(root.cid),
-    replicationFactorMin: isTop ? -1 : root.replicationFactorMin,
-    replicationFactorMax: isTop ? -1 : root.replicationFactorMax,
+    replicationFactorMin: isTop ? ALL_PEERS : root.replicationFactorMin,
+    replicationFactorMax: isTop ? ALL_PEERS : root.replicationFactorMax,
     visibility: root.visibility,
     createdMs: 1,
-    version: 0,
+    version: UNNUMBERED,
     isPartial: false,
   }
 }

@@ -1,5 +1,5 @@
 /** The copy of a pin on one machine, in the words of the page. */
-import type { GlobalPinInfo, MemberStatus, PinInfo } from '@pinset/interface'
+import { type GlobalPinInfo, type MemberStatus, NO_ERROR, type PinInfo } from '@pinset/interface'
 import {
   bytesText,
   countCopies,
@@ -100,7 +100,7 @@ function describeCopy(member: MemberStatus, pin: Allocated, info: GlobalPinInfo 
     case 'pinning':
       return arriving(found)
     case 'pin_queued':
-      return plain('waiting', found.error === '' ? 'Waiting' : 'Waiting to try again', found.error)
+      return plain('waiting', found.error === NO_ERROR ? 'Waiting' : 'Waiting to try again', found.error)
     case 'pin_error':
     case 'unpin_error':
       return plain('failed', 'Failed', found.error)

@@ -1,6 +1,7 @@
 /** The connection to the peer that has sent this page, and the credentials of the person who uses it. */
 import { createClient } from '@pinset/client'
 import {
+  ADMIN_OWNER,
   type CurrentUser,
   PAGE_TOKEN_PREFIX,
   type Permission,
@@ -22,7 +23,7 @@ const STORAGE_KEY = `pinset-token ${location.pathname}`
 
 const UNKNOWN_USER: Pick<CurrentUser, 'name' | 'owner' | 'scope' | 'seesAllOwners'> = {
   name: '',
-  owner: '',
+  owner: ADMIN_OWNER,
   scope: 'pin',
   seesAllOwners: false,
 }

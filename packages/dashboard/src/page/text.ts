@@ -1,11 +1,14 @@
 /** Times and names as text. */
 import {
+  ALL_PEERS,
   type ClusterStatus,
+  type ListedRequest,
   type MemberStatus,
   messageOf,
   NoLeaderError,
   SecretFilesError,
-  type ListedRequest,
+  UNNAMED,
+  UNNUMBERED,
 } from '@pinset/interface'
 import { countText, nameOf } from '@pinset/model'
 
@@ -58,17 +61,17 @@ export function byName(peers: readonly MemberStatus[]): MemberStatus[] {
 export function homeText({ members, replication }: Pick<ClusterStatus, 'members' | 'replication'>): string {
   const all = members.length
   if (all === 1) return 'this machine'
-  return countText(replication.max === -1 ? all : Math.min(all, replication.max), 'machine')
+  return countText(replication.max === ALL_PEERS ? all : Math.min(all, replication.max), 'machine')
 }
 
 /** The name of a pin, or else its short CID. */
 export function titleOf({ name, cid }: Pick<ListedRequest, 'name' | 'cid'>): string {
-  return name === '' ? shortId(cid.toString()) : readable(name)
+  return name === UNNAMED ? shortId(cid.toString()) : readable(name)
 }
 
 /** `photos@3`, or only the title if the request has no number */
 export function versionText(request: Pick<ListedRequest, 'name' | 'cid' | 'version'>): string {
-  return request.version === 0 ? titleOf(request) : `${titleOf(request)}@${request.version}`
+  return request.version === UNNUMBERED ? titleOf(request) : `${titleOf(request)}@${request.version}`
 }
 
 /**

@@ -13,7 +13,7 @@ import { about, FLAG } from '../parameter.ts'
 export interface Domain {
   /** A host name in lower-case ASCII, without a port and without a dot at its end, such as `www.example.org`. */
   readonly domain: string
-  /** Empty: the administrators. */
+  /** `ADMIN_OWNER`: the administrators. */
   readonly owner: string
   readonly name: string
 }
@@ -29,7 +29,7 @@ export interface ServedVersion {
 export interface DomainStatus extends Domain {
   /** Null: visitors get an error. */
   readonly served: ServedVersion | null
-  /** Why the newest version is not served, for people. Empty: it is served. */
+  /** Why the newest version is not served, for people. `NO_PROBLEM`: it is served. */
   readonly problem: string
 }
 

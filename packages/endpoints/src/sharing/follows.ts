@@ -79,7 +79,7 @@ export interface FollowStatus extends Follow {
    * restarted since.
    */
   readonly lastSuccessMs: number | null
-  /** What went wrong in the last poll. Empty: nothing. */
+  /** What went wrong in the last poll, or `NO_PROBLEM`. */
   readonly problem: string
 }
 

@@ -2,7 +2,7 @@
  * A publication makes the cluster sign the IPNS records of one key. They point to the newest complete public version of
  * a name.
  */
-import type { Written } from '@pinset/interface'
+import { NO_PROBLEM, type Written } from '@pinset/interface'
 import * as z from 'zod/mini'
 
 import { EMPTY, get, json, lines, post, remove } from '../declare.ts'
@@ -14,7 +14,7 @@ import { about, FLAG } from '../parameter.ts'
 export interface Publication {
   /** The public key, in the form `k51…`. */
   readonly ipnsName: string
-  /** Empty: the administrators. */
+  /** `ADMIN_OWNER`: the administrators. */
   readonly owner: string
   readonly name: string
   /** The name is `LIST_NAME`, and the cluster adds its versions. */
@@ -29,7 +29,7 @@ export interface Publication {
 export interface PublicationStatus extends Publication {
   /** When the leader has last read its record back, in Unix milliseconds. Null: not yet, or routing is off. */
   readonly lastSuccessMs: number | null
-  /** Empty: none. */
+  /** Why the last publication has failed, or `NO_PROBLEM`. */
   readonly problem: string
 }
 
@@ -56,7 +56,7 @@ export interface PublicationResult extends Written {
 /** A sentence with the IPNS name of a publication, and its problem. */
 export function publicationText({ name, ipnsName, value, problem }: PublicationStatus): string {
   const waiting = value === '' ? ', once a public version has its copies' : ''
-  return `${name} is published as /ipns/${ipnsName}${problem === '' ? waiting : `, but ${problem}`}`
+  return `${name} is published as /ipns/${ipnsName}${problem === NO_PROBLEM ? waiting : `, but ${problem}`}`
 }
 
 /** An IPNS name of the cluster, without its private key. */

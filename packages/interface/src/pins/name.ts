@@ -2,6 +2,7 @@
 import type { CID } from 'multiformats/cid'
 
 import type { Visibility } from '../visibility.ts'
+import { DEFAULT_FACTOR } from './defaults.ts'
 
 /** Identifies a name. Two owners can use the same name, and each has separate versions. */
 export interface OwnedName {
@@ -16,23 +17,26 @@ export interface OwnedName {
 export interface NameSettings {
   /** Missing: not chosen. */
   readonly visibility?: Visibility | undefined
-  /** How many complete versions stay when a new one is added. 0: all. */
+  /** How many complete versions stay when a new one is added, or `KEEP_ALL`. */
   readonly keep: number
   /** The folder that was added, as `host:/absolute/path`. Empty: not known. */
   readonly source: string
-  /** The replication factors for new versions. −1: all peers. 0: not chosen. */
+  /** The replication factors for new versions. Each may be `ALL_PEERS` or `DEFAULT_FACTOR`. */
   readonly replicationFactorMin: number
   readonly replicationFactorMax: number
   /** The old name, while a rename to this name is unfinished. Otherwise missing. */
   readonly renamedFrom?: string | undefined
 }
 
+/** The value of `NameSettings.keep` that removes no version. */
+export const KEEP_ALL = 0
+
 /** The values for a name that has no settings. */
 export const NO_SETTINGS: NameSettings = Object.freeze({
-  keep: 0,
+  keep: KEEP_ALL,
   source: '',
-  replicationFactorMin: 0,
-  replicationFactorMax: 0,
+  replicationFactorMin: DEFAULT_FACTOR,
+  replicationFactorMax: DEFAULT_FACTOR,
 })
 
 /** A name that the caller has read before its write, with the settings that the write gives to it. */

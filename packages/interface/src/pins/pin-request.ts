@@ -24,7 +24,7 @@ export interface PinRequest extends PinOptions {
   readonly owner?: string | undefined
   /** Unix milliseconds. Missing or 0: a new request gets the time of the leader. */
   readonly createdMs?: number | undefined
-  /** The number of this version. Missing or 0: it follows the previous version. */
+  /** The number of this version. Missing or `UNNUMBERED`: it follows the previous version. */
   readonly version?: number | undefined
   /** The version lacks some files, because they could not be read when the content was added. */
   readonly isPartial?: boolean | undefined
@@ -49,12 +49,24 @@ export interface PinRequest extends PinOptions {
   readonly inheritedVisibility?: Visibility | undefined
 }
 
+/** The owner of the administrators' pins. People call this owner `local`. */
+export const ADMIN_OWNER = ''
+
+/** The `version` of a request that has no version number, such as a pin without a name. */
+export const UNNUMBERED = 0
+
+/** The `modifiedIndex` of a CID that is not pinned. As `ifModifiedIndex`, it means "only if the CID is not pinned". */
+export const NOT_PINNED_INDEX = 0
+
+/** Lower than the revision of every write. It stands for "nothing was written", and for a peer without a pinset. */
+export const NO_REVISION = 0
+
 /** The owner of the pins that the cluster makes for its own use. Exports and imports leave them out. */
 export const INTERNAL_OWNER = 'pinset:internal'
 
-/** A request in the replicated pinset. Its replication factors are never 0. */
+/** A request in the replicated pinset. Its replication factors are never `DEFAULT_FACTOR`. */
 export interface StoredRequest extends PinRequest {
-  /** Empty: the administrators. */
+  /** `ADMIN_OWNER`: the administrators. */
   readonly owner: string
   /**
    * When the request was created, in Unix milliseconds. It never changes.
@@ -63,7 +75,7 @@ export interface StoredRequest extends PinRequest {
    * pins, or from more than 1,000 requests per second for a long time.
    */
   readonly createdMs: number
-  /** The number among the versions of its name, from 1. 0: the request has no name. */
+  /** The number among the versions of its name, from 1, or `UNNUMBERED`. */
   readonly version: number
   readonly isPartial: boolean
   /** See `Pin.isForeign`. Only a request without a visibility has it. */

@@ -3,16 +3,20 @@ import type { CID } from 'multiformats/cid'
 
 import type { MultiaddrText, PeerId } from '../peer.ts'
 import type { Visibility } from '../visibility.ts'
+import { DEFAULT_FACTOR } from './defaults.ts'
 
 /** `recursive`: all blocks. `direct`: only the first block. */
 export type PinMode = 'recursive' | 'direct'
 
+/** The `name` of a pin that has no name, and therefore no versions. */
+export const UNNAMED = ''
+
 /** The options that a user can choose. */
 export interface PinOptions {
-  /** The least and the greatest number of peers that keep a copy. −1: all peers. 0: the default of the cluster. */
+  /** The least and the greatest number of peers that keep a copy. Each may be `ALL_PEERS` or `DEFAULT_FACTOR`. */
   readonly replicationFactorMin: number
   readonly replicationFactorMax: number
-  /** At most 1,024 bytes of UTF-8. Empty: no name. */
+  /** At most 1,024 bytes of UTF-8, or `UNNAMED`. */
   readonly name: string
   readonly mode: PinMode
   /** Peers that the user prefers for the allocation. */
@@ -41,7 +45,7 @@ export interface PinOptions {
 
 /** Who must keep the content of a pin. */
 export type Placement =
-  /** All peers, because `replicationFactorMax` is −1. */
+  /** All peers, because `replicationFactorMax` is `ALL_PEERS`. */
   | { readonly kind: 'everywhere' }
   /** At least one peer. */
   | { readonly kind: 'peers'; readonly peers: readonly PeerId[] }
@@ -83,9 +87,9 @@ export interface PinUpdate {
 
 /** The options of a pin if the user chooses nothing. The cluster then decides how many peers keep the pin. */
 export const DEFAULT_PIN_OPTIONS: PinOptions = Object.freeze({
-  replicationFactorMin: 0,
-  replicationFactorMax: 0,
-  name: '',
+  replicationFactorMin: DEFAULT_FACTOR,
+  replicationFactorMax: DEFAULT_FACTOR,
+  name: UNNAMED,
   mode: 'recursive',
   userAllocations: [],
   expireAtMs: null,

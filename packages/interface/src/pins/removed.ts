@@ -10,7 +10,7 @@ export interface RemovedRequest {
   readonly id: string
   readonly owner: string
   readonly name: string
-  /** 0: the request had no fixed number. */
+  /** `UNNUMBERED`: the request had no fixed number. */
   readonly version: number
   readonly cid: CID
   /** In Unix milliseconds. */
@@ -24,7 +24,7 @@ export interface RemovedRequest {
 /** Narrows the list of removed requests. */
 export interface RemovedFilter extends ReadOptions {
   /**
-   * Empty: the administrators.
+   * `ADMIN_OWNER`: the administrators.
    *
    * @default all owners that the caller may see
    */

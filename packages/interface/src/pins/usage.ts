@@ -21,7 +21,7 @@ export type UsageGroup = (typeof USAGE_GROUPS)[number]
 export interface Usage extends SizeSum {
   /** By name: the name; empty for the requests without one. By peer: the name of the peer. */
   readonly name?: string
-  /** By name and by owner. Empty: the administrators. */
+  /** By name and by owner. `ADMIN_OWNER`: the administrators. */
   readonly owner?: string
   /** By peer. */
   readonly peerId?: PeerId

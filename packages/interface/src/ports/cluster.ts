@@ -54,7 +54,7 @@ export interface PeerInfo {
    * changes or lost copies, if it did not respond, and in the HTTP API.
    */
   readonly revision?: number
-  /** Why this peer did not respond. Empty if it did. */
+  /** Why this peer did not respond, or `NO_ERROR`. */
   readonly error: string
 }
 
@@ -125,7 +125,7 @@ export interface RebalancePlan {
 export interface PeerGarbage extends IpfsGarbage {
   readonly peerId: PeerId
   readonly peerName: string
-  /** Why the garbage collection failed. Empty if it did not. */
+  /** Why the garbage collection failed, or `NO_ERROR`. */
   readonly error: string
 }
 
@@ -135,7 +135,7 @@ export interface PeerVerification extends IpfsVerification {
   readonly missing: number
   readonly peerId: PeerId
   readonly peerName: string
-  /** Why the check failed. Empty if it did not. */
+  /** Why the check failed, or `NO_ERROR`. */
   readonly error: string
 }
 

@@ -48,7 +48,7 @@ export interface ListedName extends Pick<
 /** The options of a request that IPFS Cluster does not have. */
 export interface VersionOptions {
   /**
-   * Empty: the administrators. Only an administrator may name another owner.
+   * `ADMIN_OWNER`: the administrators. Only an administrator may name another owner.
    *
    * @default the owner of the caller
    */

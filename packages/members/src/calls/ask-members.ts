@@ -1,4 +1,12 @@
-import { type AbortOptions, type Member, messageOf, type PeerId, type Rpc, type RpcMethod } from '@pinset/interface'
+import {
+  type AbortOptions,
+  type Member,
+  messageOf,
+  NO_ERROR,
+  type PeerId,
+  type Rpc,
+  type RpcMethod,
+} from '@pinset/interface'
 import { nameOf } from '@pinset/model'
 
 export interface MemberResponse<Reply> {
@@ -34,7 +42,7 @@ export async function askMember<Request, Reply>(
 ): Promise<MemberResponse<Reply>> {
   const { peerId, name: peerName } = member
   try {
-    return { peerId, peerName, response: await rpc.call(peerId, method, request, { signal }), error: '' }
+    return { peerId, peerName, response: await rpc.call(peerId, method, request, { signal }), error: NO_ERROR }
   } catch (error) {
     signal?.throwIfAborted()
     return { peerId, peerName, response: null, error: failureText(error, member) }

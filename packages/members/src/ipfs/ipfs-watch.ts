@@ -9,6 +9,7 @@ import {
   type IpfsStoreHealth,
   type Logger,
   messageOf,
+  NO_ERROR,
   type Startable,
 } from '@pinset/interface'
 import { spaceOf } from '@pinset/model'
@@ -44,7 +45,7 @@ export interface IpfsWatchComponents {
 
 /** `error` is empty if the node answers. */
 export type IpfsHealth =
-  | { readonly identity: IpfsIdentity; readonly error: '' }
+  | { readonly identity: IpfsIdentity; readonly error: typeof NO_ERROR }
   | { readonly identity: null; readonly error: string }
 
 const SOON_MS = 1_000
@@ -102,7 +103,7 @@ export class IpfsWatch implements Startable {
 
   /** The reason why the node cannot be used now. Null if the node answers, and before the first check. */
   get error(): string | null {
-    return this.#health === null || this.#health.error === '' ? null : this.#health.error
+    return this.#health === null || this.#health.error === NO_ERROR ? null : this.#health.error
   }
 
   /** The result of the last check. Waits only for the first check. */
@@ -112,7 +113,7 @@ export class IpfsWatch implements Startable {
 
   /** The health of the blocks. Null unless the node has passed the last check. */
   get store(): IpfsStoreHealth | null {
-    return this.#health?.error === '' ? this.#store : null
+    return this.#health?.error === NO_ERROR ? this.#store : null
   }
 
   /** Blocks that were found damaged or missing since this peer has started, even if they were repaired at once. */
@@ -240,7 +241,7 @@ export class IpfsWatch implements Startable {
       this.isRoutingOff = isRoutingOff
       this.isAlone = isAlone
       this.instance = store.instance
-      return state.readError === undefined ? { identity, error: '' } : { identity: null, error: state.readError }
+      return state.readError === undefined ? { identity, error: NO_ERROR } : { identity: null, error: state.readError }
     } catch (error) {
       this.instance = undefined
       const startError = this.#components.node?.startError

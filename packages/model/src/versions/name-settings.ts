@@ -1,5 +1,12 @@
 /** Compares, changes and reads the settings of names. */
-import { type NameSettings, NO_SETTINGS, type OwnedName, type PinsetView } from '@pinset/interface'
+import {
+  ADMIN_OWNER,
+  type NameSettings,
+  NO_SETTINGS,
+  type OwnedName,
+  type PinsetView,
+  UNNAMED,
+} from '@pinset/interface'
 
 import { withFactors } from '../pin.ts'
 
@@ -9,7 +16,13 @@ export type SettingsChange = { readonly [Key in keyof NameSettings]?: NameSettin
 const FIELDS = ['visibility', 'keep', 'source', 'replicationFactorMin', 'replicationFactorMax', 'renamedFrom'] as const
 
 /** A key for maps. No owner contains the character 0. */
-export function nameKey({ owner = '', name }: { readonly owner?: string | undefined; readonly name: string }): string {
+export function nameKey({
+  owner = ADMIN_OWNER,
+  name,
+}: {
+  readonly owner?: string | undefined
+  readonly name: string
+}): string {
   return `${owner}\0${name}`
 }
 
@@ -34,7 +47,7 @@ export function listedSettings(settings: NameSettings | undefined): NameSettings
 
 /** The settings of these names, by `nameKey`. */
 export async function findSettings(view: PinsetView, names: readonly OwnedName[]): Promise<Map<string, NameSettings>> {
-  const named = names.filter(({ name }) => name !== '')
+  const named = names.filter(({ name }) => name !== UNNAMED)
   const all = await view.settings(named)
 
   const found = new Map<string, NameSettings>()

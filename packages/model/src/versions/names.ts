@@ -2,7 +2,14 @@
  * Lists one line for each name, in pages. Versions are counted in the index, so only the newest version of a name is
  * read.
  */
-import type { AbortOptions, IndexedRequest, ListedName, PinRecord, PinsetView } from '@pinset/interface'
+import {
+  type AbortOptions,
+  type IndexedRequest,
+  type ListedName,
+  type PinRecord,
+  type PinsetView,
+  UNNAMED,
+} from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 import { requestIdOf } from '../pin-request.ts'
@@ -38,9 +45,9 @@ export async function* listNames(view: PinsetView, filter: NameFilter): AsyncGen
     ...(search !== '' && { select: { by: 'cid', prefix: search } }),
     ...(after !== undefined && 'cid' in after && { after: after.cid }),
   })) {
-    const request = newestRequest(record, ({ name }) => name === '')
+    const request = newestRequest(record, ({ name }) => name === UNNAMED)
     if (request !== undefined) {
-      yield toListedName({ request, record }, record.requests.filter(({ name }) => name === '').length)
+      yield toListedName({ request, record }, record.requests.filter(({ name }) => name === UNNAMED).length)
     }
   }
 }
@@ -49,7 +56,7 @@ export async function* listNames(view: PinsetView, filter: NameFilter): AsyncGen
 export function namesOf(record: PinRecord): ListedName[] {
   const groups = new Map<string, { request: FoundRequest['request']; versions: number }>()
   for (const request of record.requests.toSorted((a, b) => a.createdMs - b.createdMs)) {
-    const key = request.name === '' ? '' : `${request.owner}/${request.name}`
+    const key = request.name === UNNAMED ? '' : `${request.owner}/${request.name}`
     groups.set(key, { request, versions: (groups.get(key)?.versions ?? 0) + 1 })
   }
   return Array.from(groups.values(), ({ request, versions }) => toListedName({ request, record }, versions))

@@ -1,6 +1,7 @@
 /** Reads the versions of names from a view, and compares requests. */
 import {
   type AbortOptions,
+  ALL_PEERS,
   type IndexedRequest,
   type ListedRequest,
   type NameSettings,
@@ -9,6 +10,8 @@ import {
   type PinRecord,
   type PinsetView,
   type StoredRequest,
+  UNNAMED,
+  UNNUMBERED,
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
@@ -53,11 +56,11 @@ export async function* listRequests(view: PinsetView, filter: RequestFilter): As
 
   let records: AsyncIterable<PinRecord> | readonly PinRecord[] = []
   if (cid === undefined) {
-    if (name !== '') yield* namedRequests(view, filter)
+    if (name !== UNNAMED) yield* namedRequests(view, filter)
     if (!name) records = view.pins({ signal, ...(owner !== undefined && { select: { by: 'owner', owner } }) })
   } else {
     records = (await view.find([cid])).flatMap((record) => record ?? [])
-    const named = records[0]?.requests.filter((request) => request.name !== '' && isSelected(request)) ?? []
+    const named = records[0]?.requests.filter((request) => request.name !== UNNAMED && isSelected(request)) ?? []
     const names = new Map(named.map((request) => [`${request.name}\0${request.owner}`, request]))
     for (const [, each] of [...names].sort(([a], [b]) => (a < b ? -1 : 1))) {
       for await (const version of namedRequests(view, { owner: each.owner, name: each.name, signal })) {
@@ -68,7 +71,7 @@ export async function* listRequests(view: PinsetView, filter: RequestFilter): As
 
   for await (const record of records) {
     for (const request of record.requests) {
-      if (request.name === '' && isSelected(request)) yield toListedRequest({ request, record }, 0)
+      if (request.name === UNNAMED && isSelected(request)) yield toListedRequest({ request, record }, UNNUMBERED)
     }
   }
 }
@@ -232,7 +235,7 @@ export function keepsLess(next: PinOptions, present: PinOptions): boolean {
 
 /** Whether `next` keeps less than `present`, or fewer copies. The replication factors must not be 0. */
 export function isWeaker(next: PinOptions, present: PinOptions): boolean {
-  const copies = (factor: number): number => (factor === -1 ? Infinity : factor)
+  const copies = (factor: number): number => (factor === ALL_PEERS ? Infinity : factor)
   return (
     keepsLess(next, present) ||
     copies(next.replicationFactorMin) < copies(present.replicationFactorMin) ||

@@ -8,6 +8,7 @@ import { decryptSignedUrl } from '@pinset/endpoints'
 import {
   type AbortOptions,
   type AddedUser,
+  ADMIN_OWNER,
   type Consensus,
   DivergedError,
   InvalidRequestError,
@@ -66,7 +67,13 @@ export class ClusterUsers implements Users {
     this.#removal = removal
     this.#consensus = consensus
 
-    const local = { name: LOCAL_USER, scope: 'admin', owner: '', createdMs: Date.now(), expireAtMs: null } as const
+    const local = {
+      name: LOCAL_USER,
+      scope: 'admin',
+      owner: ADMIN_OWNER,
+      createdMs: Date.now(),
+      expireAtMs: null,
+    } as const
     this.#local = { ...local, tokenHash: hashOf(localToken), passwordSalt: null }
     this.#page = { ...this.#local, tokenHash: hashOf(this.pageToken) }
   }
@@ -223,9 +230,9 @@ function withoutHash({ name, scope, owner, createdMs, expireAtMs, visibility }: 
   return { name, scope, owner, createdMs, expireAtMs, visibility }
 }
 
-function checkUser({ name, scope, owner = '', password, expireAtMs }: NewUser): void {
+function checkUser({ name, scope, owner = ADMIN_OWNER, password, expireAtMs }: NewUser): void {
   checkName(name)
-  if (owner !== '') checkName(owner)
+  if (owner !== ADMIN_OWNER) checkName(owner)
 
   if (password === '') throw new InvalidRequestError('the password must have at least one character')
   if (password !== undefined && Buffer.byteLength(password) > USER_LIMITS.maxPasswordBytes) {
@@ -249,7 +256,7 @@ function checkQuota({ name, owner }: User, { maxPins, maxBytes }: QuotaChange): 
   if (limits.some((limit) => limit !== null && !(Number.isSafeInteger(limit) && limit >= 0))) {
     throw new InvalidRequestError('a limit of a quota must be a whole number from 0')
   }
-  if (owner === '' && limits.length > 0) {
+  if (owner === ADMIN_OWNER && limits.length > 0) {
     throw new InvalidRequestError(
       `the pins of ${name} belong to the administrators, who have no quota; use the scope pin or add, and another owner than ${LOCAL_USER}`,
     )

@@ -4,7 +4,16 @@
  * Most of them are read when Prometheus asks. If a part of the peer does not respond, only its metrics are missing.
  */
 import { countPins } from '@pinset/cluster'
-import type { Cluster, ClusterStatus, Consensus, Departures, PeerId, PinCounts, PinStatus } from '@pinset/interface'
+import {
+  type Cluster,
+  type ClusterStatus,
+  type Consensus,
+  type Departures,
+  NO_ERROR,
+  type PeerId,
+  type PinCounts,
+  type PinStatus,
+} from '@pinset/interface'
 import { type ConnectionSource, type IpfsConnections, type IpfsWatch, withConnections } from '@pinset/members'
 import { countByState, isSpare, nameToOwner, take, UNFINISHED_STATUSES, versionsIn } from '@pinset/model'
 import type { Allocator } from '@pinset/placement'
@@ -139,7 +148,7 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
     'Bytes that have arrived of the pins that the IPFS node fetches now.',
     ({ pins }) => pins?.here.arrivingBytes,
   ],
-  pinset_ipfs_up: ['1 if the IPFS node of this peer answers.', ({ health }) => health.error === ''],
+  pinset_ipfs_up: ['1 if the IPFS node of this peer answers.', ({ health }) => health.error === NO_ERROR],
   pinset_ipfs_writable: [
     '0 while the disk of the IPFS node refuses writes.',
     ({ watch }) => watch.writeError === undefined,

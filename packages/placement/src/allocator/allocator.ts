@@ -13,6 +13,7 @@ import {
   type LeaderTask,
   type Logger,
   messageOf,
+  NO_PROBLEM,
   NoLeaderError,
   OverloadedError,
   type PeerId,
@@ -96,7 +97,7 @@ type Outcome = { readonly kind: 'moved' | 'waits-for-cut' } | { readonly kind: '
 interface MoveResult {
   /** How many pins could not be reallocated. */
   readonly failures: number
-  /** The reason for the last failure, or empty. `LEAVE` sends it in this form. */
+  /** The reason for the last failure, or `NO_PROBLEM`. */
   readonly problem: string
 }
 
@@ -189,9 +190,9 @@ export class Allocator {
     this.#placer.forgetCandidates()
 
     await using view = await consensus.state()
-    const { problem = '' } = this.#attempts.get(peerId) ?? {}
+    const { problem = NO_PROBLEM } = this.#attempts.get(peerId) ?? {}
     // The caller gives up now. If it tries again, the situation may be better.
-    if (problem !== '') this.#leaving.delete(peerId)
+    if (problem !== NO_PROBLEM) this.#leaving.delete(peerId)
     return { pins: view.assignedTo(peerId).allocated, revision: view.revision, problem }
   }
 
@@ -447,7 +448,7 @@ export class Allocator {
     const { clock, consensus, logger } = this.#components
     this.#placer.forgetCandidates() // An older list may still contain the lost peer.
 
-    let problem = ''
+    let problem = NO_PROBLEM
     let failures = 0
     let moved = 0
     const select = peerId === null ? undefined : ({ by: 'allocation', peerId } as const)
@@ -469,7 +470,7 @@ export class Allocator {
     }
 
     if (moved > 0) logger.info('Pins were reallocated', { pins: moved, ...(peerId && { formerPeer: peerId }) })
-    if (problem !== '') {
+    if (problem !== NO_PROBLEM) {
       logger.warn('Some pins need other peers, but could not be reallocated', { pins: failures, problem })
     }
     return { failures, problem }

@@ -4,7 +4,7 @@
  * A peer is stuck only if the pin does not fit there, or if another member has a complete copy. So content that nobody
  * has stays where it is.
  */
-import type { Consensus, PeerId, PinRecord, Rpc } from '@pinset/interface'
+import { type Consensus, NO_ERROR, type PeerId, type PinRecord, type Rpc } from '@pinset/interface'
 import { askStatus, MAX_UNFINISHED, type MemberReports, UNFINISHED } from '@pinset/members'
 import { allocationsOf, cidKey, hasCopy, spaceOf } from '@pinset/model'
 import type { Clock } from '@pinset/replica/internal'
@@ -128,7 +128,7 @@ export class StuckPins {
       const bytes = info.progress?.bytes ?? 0
       const doesNotFit = info.errorCode === 'ERR_NO_SPACE'
       const holders = responses.flatMap((each) => (each.results[at] && hasCopy(each.results[at]) ? each.peerId : []))
-      if (info.error === '' || !(doesNotFit || holders.length > 0)) {
+      if (info.error === NO_ERROR || !(doesNotFit || holders.length > 0)) {
         failures.delete(peerId)
         return []
       }

@@ -16,6 +16,7 @@ import {
   type PinRecord,
   type Rpc,
   SHARD_OWNER,
+  UNNAMED,
 } from '@pinset/interface'
 import { askOverlap } from '@pinset/members'
 import { allocationsOf, cidKey, isAllocatedTo, rootsOfShard, shardsOf, splitList, sumBy, take } from '@pinset/model'
@@ -329,7 +330,7 @@ function rulesKey({ replicationFactorMin, replicationFactorMax, userAllocations 
 
 /** The shards of a pin have the same name, but are not its versions. */
 function isVersion({ owner, name }: OwnedName): boolean {
-  return name !== '' && owner !== SHARD_OWNER
+  return name !== UNNAMED && owner !== SHARD_OWNER
 }
 
 function nameKey({ owner, name }: OwnedName): string {

@@ -3,8 +3,9 @@ import {
   type AbortOptions,
   type Consensus,
   type GlobalPinInfo,
-  type Rpc,
   type Member,
+  NO_PROBLEM,
+  NO_REVISION,
   NotFoundError,
   type PeerId,
   PeerUnreachableError,
@@ -12,6 +13,7 @@ import {
   type PinsetView,
   RefusedError,
   type RemovalProgress,
+  type Rpc,
 } from '@pinset/interface'
 import {
   askLastSeen,
@@ -117,7 +119,7 @@ export async function* movePinsAway(
     const leader = consensus.leader()
     const left = leader === null ? null : await rpc.call(leader, LEAVE, { peerId }, { signal }).catch(nullIfUnreachable)
     if (left === null) continue // The next leader moves the rest.
-    if (left.problem !== '') throw cannotMove(name, left.problem)
+    if (left.problem !== NO_PROBLEM) throw cannotMove(name, left.problem)
 
     let copies = 0
     let objection: string | undefined
@@ -133,7 +135,7 @@ export async function* movePinsAway(
       copies = lacking === 'safe' ? 0 : lacking
     }
 
-    const needsNode = response.revision === 0 || copies > 0 || objection !== undefined
+    const needsNode = response.revision === NO_REVISION || copies > 0 || objection !== undefined
     const nodeProblem =
       needsNode && !canKeepCopies(response)
         ? `${name} cannot list its copies; ${response.trackerError ?? 'start its IPFS node'}, or remove it with \`--force\`, which may lose content`

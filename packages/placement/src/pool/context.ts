@@ -1,5 +1,14 @@
 /** What the placement of content works with. */
-import type { AbortOptions, PeerId, Pin, PinRecord, PinRequest, StoredRequest } from '@pinset/interface'
+import {
+  type AbortOptions,
+  ADMIN_OWNER,
+  type PeerId,
+  type Pin,
+  type PinRecord,
+  type PinRequest,
+  type StoredRequest,
+  UNNAMED,
+} from '@pinset/interface'
 import { findRequests, take } from '@pinset/model'
 
 import type { PoolComponents, PoolMembers } from './members/pool-members.ts'
@@ -19,7 +28,7 @@ export interface PlacementPolicy {
   /** The newest version of its name. */
   readonly previous?: Pin | undefined
   /** See `ImportOptions.shardBytes`. */
-  readonly shardBytes?: number | undefined
+  readonly shardBytes?: number | 'auto' | undefined
 }
 
 /** Whether the content gets shards, also if it fits on single machines. */
@@ -30,11 +39,11 @@ export function wantsShards({ previous, shardBytes }: PlacementPolicy): boolean 
 /** The newest version comes first. An empty name has none. */
 export async function findVersions(
   consensus: PoolContext['consensus'],
-  { owner = '', name = '' }: Partial<Pick<PinRequest, 'name' | 'owner'>>,
+  { owner = ADMIN_OWNER, name = UNNAMED }: Partial<Pick<PinRequest, 'name' | 'owner'>>,
   maxCount: number,
   options: AbortOptions,
 ): Promise<readonly { readonly record: PinRecord; readonly request: StoredRequest }[]> {
-  if (name === '') return []
+  if (name === UNNAMED) return []
 
   await using view = await consensus.state(options)
   const entries = await Array.fromAsync(take(view.requests({ by: 'name', owner, name }, options), maxCount))

@@ -1,14 +1,15 @@
 /** The disks of all members as one store. See docs/decisions/shards.md. */
-import type {
-  AbortOptions,
-  AddedEntry,
-  AddSource,
-  GateOptions,
-  ImportOptions,
-  PeerId,
-  PinRequest,
-  Startable,
-  StoredContent,
+import {
+  type AbortOptions,
+  type AddedEntry,
+  type AddSource,
+  ADMIN_OWNER,
+  type GateOptions,
+  type ImportOptions,
+  type PeerId,
+  type PinRequest,
+  type Startable,
+  type StoredContent,
 } from '@pinset/interface'
 import { allocationsOf, canBeSharded } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
@@ -85,7 +86,7 @@ export class Pool implements Startable {
    */
   async planAgain(request: PinRequest, { isUpload, signal }: GateOptions): Promise<'placed' | 'cut' | undefined> {
     const { consensus, members } = this.#context
-    const { cid, owner = '', userAllocations } = request
+    const { cid, owner = ADMIN_OWNER, userAllocations } = request
     const copies = this.storedPins.countCopies(request)
     const [record] = (await consensus.find([cid], { signal })).records
     const present = allocationsOf(record?.pin)

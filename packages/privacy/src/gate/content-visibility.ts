@@ -2,7 +2,7 @@
  * Finds out whether the content of a CID is public. Only the members that hold a public folder know what it contains.
  */
 import type { ExtensionHost } from '@pinset/consensus/internal'
-import type { ClusterVisibility, Consensus, PeerId, Rpc } from '@pinset/interface'
+import { type ClusterVisibility, type Consensus, NO_ERROR, type PeerId, type Rpc } from '@pinset/interface'
 import { askMembers } from '@pinset/members'
 import { bothVersionsOf, listPublicRoots, nameOf, visibilityOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
@@ -36,7 +36,7 @@ export function clusterVisibility({ consensus, rpc }: VisibilityComponents, self
       const parent = await firstPublic(responses.flatMap(({ response }) => response ?? []))
       if (parent !== undefined) return { visibility: 'public', reason: 'parent', publicPin: parent }
 
-      const checked = new Set(responses.flatMap(({ peerId, error }) => (error === '' ? peerId : [])))
+      const checked = new Set(responses.flatMap(({ peerId, error }) => (error === NO_ERROR ? peerId : [])))
       const unchecked = consensus.peers().membership.members.filter(({ peerId }) => !checked.has(peerId))
       return { visibility: 'private', ...(unchecked.length > 0 && { uncheckedPeers: unchecked.map(nameOf) }) }
     },

@@ -7,6 +7,7 @@ import type { ExtensionHost } from '@pinset/consensus/internal'
 import { IDENTITY, RAW } from '@pinset/dag'
 import {
   type AbortOptions,
+  ADMIN_OWNER,
   type Consensus,
   type GateOptions,
   type ListedPin,
@@ -18,6 +19,7 @@ import {
   type ReadOptions,
   RefusedError,
   SecretFilesError,
+  UNNAMED,
   type UploadFacts,
   type Visibility,
   type WriterRights,
@@ -246,7 +248,7 @@ export class VisibilityGate {
     const [record] = (await consensus.find([request.cid], { signal })).records
     const isPublic = record !== undefined && visibilityOf(record.pin) === 'public'
 
-    const own = ownedBy(record, request.owner ?? '')?.requests ?? []
+    const own = ownedBy(record, request.owner ?? ADMIN_OWNER)?.requests ?? []
     const same = options.isNew === true ? undefined : own.findLast(({ name }) => name === request.name)
     const isAwaited = same !== undefined && awaitsProvenance(same)
 
@@ -267,7 +269,7 @@ export class VisibilityGate {
   /** @throws {RefusedError} when the owner has a private pin of this content. */
   async #checkNoPrivatePin(request: PinRequest, { signal }: AbortOptions): Promise<void> {
     const records = await this.#findPins(request, { consistency: 'linearizable', signal })
-    const own = records.flatMap((record) => ownedBy(record, request.owner ?? '') ?? [])
+    const own = records.flatMap((record) => ownedBy(record, request.owner ?? ADMIN_OWNER) ?? [])
     if (own.some(({ pin }) => visibilityOf(pin) === 'private')) throw cannotPublishPrivate()
   }
 
@@ -310,8 +312,8 @@ export class VisibilityGate {
     )
   }
 
-  async #findSource({ owner = '', name }: PinRequest, { signal }: AbortOptions): Promise<string> {
-    if (name === '') return ''
+  async #findSource({ owner = ADMIN_OWNER, name }: PinRequest, { signal }: AbortOptions): Promise<string> {
+    if (name === UNNAMED) return ''
 
     await using view = await this.#components.consensus.state({ signal })
     const [settings] = await view.settings([{ owner, name }])
@@ -390,5 +392,5 @@ function notForPublicName(request: PinRequest, state: string): RefusedError {
 }
 
 function subjectOf({ cid, name }: PinRequest): string {
-  return name === '' ? `the pin of ${cid.toString()}` : name
+  return name === UNNAMED ? `the pin of ${cid.toString()}` : name
 }

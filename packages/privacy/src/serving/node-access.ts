@@ -14,6 +14,8 @@ import {
   type IpfsCopies,
   type IpfsRoot,
   type Logger,
+  NO_ERROR,
+  NO_REVISION,
   type PinChange,
   type PinRecord,
   SHARD_OWNER,
@@ -123,7 +125,7 @@ export class NodeAccess implements Startable {
    * @returns false if the node still lacks some after three seconds.
    */
   async flush(): Promise<boolean> {
-    if ((await this.#components.watch.check()).error !== '') return false
+    if ((await this.#components.watch.check()).error !== NO_ERROR) return false
     return await waitBriefly(this.#untilFlushed(), FLUSH_MS)
   }
 
@@ -369,7 +371,7 @@ export class NodeAccess implements Startable {
 }
 
 function createSession(instance: string): Session {
-  return { instance, phase: 'seeking', denyRows: new Map(), revision: 0, changes: Infinity }
+  return { instance, phase: 'seeking', denyRows: new Map(), revision: NO_REVISION, changes: Infinity }
 }
 
 function toRoot({ cid, record, before }: PinChange): IpfsRoot {

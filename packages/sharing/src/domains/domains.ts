@@ -15,6 +15,7 @@ import {
   NoLeaderError,
   NotFoundError,
   RefusedError,
+  UNNAMED,
   type WriteOptions,
 } from '@pinset/interface'
 import { checkNotOnHold, countText } from '@pinset/model'
@@ -85,7 +86,7 @@ export class Domains {
     checkNotOnHold(consensus)
 
     const domain = { domain: parseDomain(given.domain), owner, name }
-    if (name === '') throw new InvalidRequestError('only a name can be published; give the option name')
+    if (name === UNNAMED) throw new InvalidRequestError('only a name can be published; give the option name')
     await checkPublishable(this.#peer, { owner, name, allowSecrets }, options)
     if (!consensus.all(DOMAINS).has(domain.domain) && consensus.all(DOMAINS).size >= DOMAIN_LIMITS.maxDomains) {
       throw new RefusedError(

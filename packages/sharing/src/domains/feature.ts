@@ -1,7 +1,7 @@
 /** The public gateway of every peer serves a name under a host name of its own. */
 import { createRoutes, type Handlers, jsonResponse, linesResponse, selectedOwner } from '@pinset/api'
 import { type Domain, DOMAIN_ROUTES } from '@pinset/endpoints'
-import type { FeatureProblem } from '@pinset/interface'
+import { type FeatureProblem, UNNAMED } from '@pinset/interface'
 
 import type { Feature } from '../feature.ts'
 import { NameProblems } from '../versions/name-problems.ts'
@@ -41,7 +41,7 @@ function createHandlers(domains: Domains): Handlers<typeof DOMAIN_ROUTES> {
     },
 
     async publish({ params: { domain }, query, owner, actor, signal }) {
-      const asked = { ...query, domain, owner: query.owner ?? owner, name: query.name ?? '' }
+      const asked = { ...query, domain, owner: query.owner ?? owner, name: query.name ?? UNNAMED }
       const published = await domains.publish(asked, { actor, signal })
       return jsonResponse(published.domain, published)
     },

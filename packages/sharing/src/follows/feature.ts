@@ -1,7 +1,7 @@
 /** The cluster keeps a copy of a name or a list that somebody else changes. */
 import { createRoutes, doneResponse, type Handlers, linesResponse } from '@pinset/api'
 import { FOLLOW_ROUTES, type FollowStatus } from '@pinset/endpoints'
-import type { FeatureProblem } from '@pinset/interface'
+import { type FeatureProblem, NO_PROBLEM } from '@pinset/interface'
 import { Readable } from 'node:stream'
 
 import type { Feature, FeatureGauge } from '../feature.ts'
@@ -33,7 +33,7 @@ function createHandlers(follows: Follows): Handlers<typeof FOLLOW_ROUTES> {
 }
 
 function listProblems({ name, lastSuccessMs, problem }: FollowStatus): readonly FeatureProblem[] {
-  if (problem === '') return []
+  if (problem === NO_PROBLEM) return []
 
   const message = `the follow ${name} has a problem: ${problem}`
   return [{ feature: 'follow', subject: name, title: `Follow ${name}`, lastSuccessMs, reason: problem, message }]

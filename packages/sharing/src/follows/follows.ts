@@ -14,6 +14,7 @@ import {
   InvalidRequestError,
   type ListedRequest,
   messageOf,
+  NO_PROBLEM,
   NotFoundError,
   type OwnedName,
   RefusedError,
@@ -282,7 +283,7 @@ export class Follows implements Startable {
 
     const text = [...failures, ...poll.problems].join('. Also, ')
     const problem = hideSecrets(text, follow.source, follow.token).slice(0, MAX_PROBLEM_CHARACTERS)
-    if (problem !== '') {
+    if (problem !== NO_PROBLEM) {
       const isRepeated = problem === before.problem
       if (!isRepeated) logger.warn('A follow has a problem', { follow: name, problem })
 

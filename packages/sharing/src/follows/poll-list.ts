@@ -14,6 +14,7 @@ import {
   type PinRequest,
   type PinRequestId,
   SourceError,
+  UNNAMED,
 } from '@pinset/interface'
 import { cidKey, countText, inBatches, isReservedOwner, listRequests, requestIdOf } from '@pinset/model'
 import { readDenylist } from '@pinset/privacy'
@@ -129,7 +130,7 @@ class ListPoll {
         }
 
         // `pinMany` makes a new version of content that returns. It writes nothing if this version is the newest.
-        if (request.isNewest === true && request.name !== '' && !isNew) yield await this.#keepOptions(request)
+        if (request.isNewest === true && request.name !== UNNAMED && !isNew) yield await this.#keepOptions(request)
         else yield* findChange(request, record, isLacking)
       }
     }
@@ -172,7 +173,7 @@ class ListPoll {
 
   /** Only pins with a name have versions. */
   #noteIncomplete({ name }: PinRequest): void {
-    if (name !== '') this.#incomplete.add(name)
+    if (name !== UNNAMED) this.#incomplete.add(name)
   }
 
   /** Each pin of the list, once. Ends without an error if the list breaks off, so the earlier pins are recorded. */

@@ -5,6 +5,7 @@
 import { type Block, type GetBlock, IDENTITY } from '@pinset/dag'
 import {
   type Consensus,
+  KEEP_ALL,
   type ListedRequest,
   type NameRecord,
   type OwnedName,
@@ -51,7 +52,7 @@ export async function pollName(poll: Poll): Promise<void> {
   await keepProof(poll, cid, records, blocks)
 
   // After the source went back, all versions stay.
-  const settings = { keep: poll.seen.mayHaveLostContent ? 0 : follow.keep, source: withoutQuery(follow.source) }
+  const settings = { keep: poll.seen.mayHaveLostContent ? KEEP_ALL : follow.keep, source: withoutQuery(follow.source) }
   if (isNewest && newest?.keep === settings.keep && newest.source === settings.source) {
     await copyVersion(poll, cid, source.getBlock, { isNew: false })
     return

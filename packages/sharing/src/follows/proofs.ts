@@ -4,7 +4,14 @@
  */
 import { type Block, carHeader, carSection, RAW } from '@pinset/dag'
 import { followOwner } from '@pinset/endpoints'
-import { DEFAULT_PIN_OPTIONS, INTERNAL_OWNER, type NameRecord, type OwnedName, RefusedError } from '@pinset/interface'
+import {
+  DEFAULT_PIN_OPTIONS,
+  INTERNAL_OWNER,
+  type NameRecord,
+  type OwnedName,
+  RefusedError,
+  UNNAMED,
+} from '@pinset/interface'
 import { cidText, parseCid } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { Readable } from 'node:stream'
@@ -106,6 +113,6 @@ async function unpinPath(poll: Poll, blocks: readonly string[]): Promise<void> {
   const cids = blocks.map((each) => parseCid(each))
   const { records } = await poll.peer.consensus.find(cids, { signal: poll.signal })
   const requests = records.flatMap((record) => record?.requests ?? [])
-  const own = requests.filter(({ owner, name, mode }) => owner === poll.owner && name === '' && mode === 'direct')
+  const own = requests.filter(({ owner, name, mode }) => owner === poll.owner && name === UNNAMED && mode === 'direct')
   await unpin(poll, own)
 }

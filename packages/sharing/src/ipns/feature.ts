@@ -1,7 +1,7 @@
 /** The cluster signs IPNS records for a name, or for its public list. */
 import { createRoutes, doneResponse, type Handlers, jsonResponse, linesResponse } from '@pinset/api'
 import { PUBLICATION_ROUTES, type PublicationStatus, publicationText } from '@pinset/endpoints'
-import type { FeatureProblem } from '@pinset/interface'
+import { type FeatureProblem, NO_PROBLEM } from '@pinset/interface'
 import { Readable } from 'node:stream'
 
 import type { Feature } from '../feature.ts'
@@ -55,7 +55,7 @@ function createHandlers(publications: Publications): Handlers<typeof PUBLICATION
 
 function listProblems(status: PublicationStatus): readonly FeatureProblem[] {
   const { name, ipnsName, lastSuccessMs, problem } = status
-  if (problem === '') return []
+  if (problem === NO_PROBLEM) return []
 
   const message = publicationText(status)
   return [

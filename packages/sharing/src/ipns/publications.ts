@@ -6,6 +6,7 @@ import {
   InvalidRequestError,
   NotFoundError,
   RefusedError,
+  UNNAMED,
   type WriteOptions,
   type Written,
 } from '@pinset/interface'
@@ -69,7 +70,7 @@ export class Publications {
     checkNotOnHold(consensus)
 
     const { isList = false, owner = isList ? INTERNAL_OWNER : '', name = isList ? LIST_NAME : '', allowSecrets } = given
-    if (name === '' || isList !== (owner === INTERNAL_OWNER) || isList !== (name === LIST_NAME)) {
+    if (name === UNNAMED || isList !== (owner === INTERNAL_OWNER) || isList !== (name === LIST_NAME)) {
       throw new InvalidRequestError(`publish either a name other than ${LIST_NAME}, or the list of pins with --pinset`)
     }
     if (!isList) await checkPublishable(this.#peer, { owner, name, allowSecrets }, options)

@@ -7,6 +7,7 @@
  */
 import { carHeader, carSection } from '@pinset/dag'
 import {
+  ALL_PEERS,
   type Cluster,
   type Consensus,
   type ImportOptions,
@@ -138,8 +139,8 @@ export class ListVersions {
         allowSecrets: true,
         mode: 'recursive',
         // Any peer may be the next leader.
-        replicationFactorMin: -1,
-        replicationFactorMax: -1,
+        replicationFactorMin: ALL_PEERS,
+        replicationFactorMax: ALL_PEERS,
       },
       { isUpload: true, isFeature: true, signal },
     )

@@ -4,7 +4,16 @@
  * A cached choice is never older than the applied pinset. Only what it says about copies may be up to a second old.
  */
 import type { DomainStatus } from '@pinset/endpoints'
-import type { Consensus, ListedRequest, OwnedName, PeerId, PinChange, Rpc, Startable } from '@pinset/interface'
+import {
+  type Consensus,
+  type ListedRequest,
+  type OwnedName,
+  type PeerId,
+  type PinChange,
+  type Rpc,
+  type Startable,
+  UNNAMED,
+} from '@pinset/interface'
 import { askStatus, MAX_CIDS_PER_REQUEST, type MemberReports } from '@pinset/members'
 import {
   allocationsOf,
@@ -156,7 +165,7 @@ export class ServedVersions implements Startable {
     for (const { before, record } of changes) {
       for (const requests of [before?.requests, record?.requests]) {
         for (const request of requests ?? []) {
-          if (request.name !== '') forget(this.#names.peek(nameKey(request)))
+          if (request.name !== UNNAMED) forget(this.#names.peek(nameKey(request)))
         }
       }
     }

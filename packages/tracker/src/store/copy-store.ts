@@ -7,7 +7,7 @@
  * A row for a change of the feed stays in memory while its batches succeed. All other rows are in the table. Invariant:
  * the stored cursor is before each change whose row is only in memory, so the feed repeats it after a crash.
  */
-import type { PinChange, PinStatus } from '@pinset/interface'
+import { NO_REVISION, type PinChange, type PinStatus } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
@@ -96,7 +96,7 @@ const MAX_PAGE_WAIT_MS = 2_000
 
 export class CopyStore {
   /** The feed has delivered all changes up to here. See `saveCursor`. */
-  cursor: StoredCursor = { revision: 0 }
+  cursor: StoredCursor = { revision: NO_REVISION }
   readonly #init: CopyStoreInit
   readonly #table: CopyTable
   readonly #inTurn = pLimit(1)

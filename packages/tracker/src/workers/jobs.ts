@@ -3,6 +3,7 @@ import {
   type FoundPins,
   type IpfsCopy,
   messageOf,
+  NO_ERROR,
   type PeerId,
   type Pin,
   type PinErrorCode,
@@ -231,7 +232,7 @@ export async function askForCopies(
   { ipfs, watch }: JobContext,
   pins: readonly Pin[],
 ): Promise<ReadonlyMap<Pin, IpfsCopy>> {
-  if (pins.length === 0 || (await watch.health()).error !== '') return new Map()
+  if (pins.length === 0 || (await watch.health()).error !== NO_ERROR) return new Map()
 
   const copies = await ipfs.copies(pins, { signal: AbortSignal.timeout(NODE_WAIT_MS) }).catch(() => [])
   return new Map(copies.map((copy, at) => [pins[at] as Pin, copy]))

@@ -9,7 +9,15 @@
  * Other comparisons work at most a tenth of the time.
  */
 import { pinsetPages } from '@pinset/consensus/internal'
-import { IpfsError, type IpfsStoreHealth, MAX_DAMAGED_LISTED, type PinRecord } from '@pinset/interface'
+import {
+  IpfsError,
+  type IpfsStoreHealth,
+  MAX_DAMAGED_LISTED,
+  NO_ERROR,
+  NO_REVISION,
+  type PinRecord,
+  UNNAMED,
+} from '@pinset/interface'
 import { MAX_CIDS_PER_REQUEST } from '@pinset/members'
 import { countText, pinStored, splitList } from '@pinset/model'
 import { Worker } from '@pinset/resources'
@@ -56,7 +64,7 @@ export class Reconciler {
   /** The CIDs that were pinned for unapplied entries. The leader may replace these entries. */
   #unapplied: CID[] = []
   /** The revision up to which the tracker had followed the pinset before this start. 0 if its table is new. */
-  #startRevision = 0
+  #startRevision = NO_REVISION
   /** The table is new, and the node has not responded yet. */
   #isNewPeer = false
   /** The instance of the node whose count is in the notes. */
@@ -76,7 +84,7 @@ export class Reconciler {
   /** Call this before the table changes. */
   async start(): Promise<void> {
     this.#startRevision = this.#context.store.cursor.revision
-    this.#isNewPeer = this.#startRevision === 0
+    this.#isNewPeer = this.#startRevision === NO_REVISION
     this.#unsubscribe = this.#context.watch.onCheck(() => this.#checked())
     this.#checked()
     await this.#worker.start()
@@ -137,7 +145,7 @@ export class Reconciler {
   async reconciled(signal: AbortSignal): Promise<void> {
     const { consensus, cursor, stopping, store, watch } = this.#context
     const { error } = await watch.check()
-    if (error !== '') throw new IpfsError(error)
+    if (error !== NO_ERROR) throw new IpfsError(error)
     if ((await consensus.unapplied()).pins() === null) {
       throw new IpfsError(
         'This peer cannot read its log, so it deletes nothing. `pinset cluster status` says what to do.',
@@ -273,7 +281,7 @@ export class Reconciler {
     const { consensus, jobs } = this.#context
     const revision = await consensus.waitForRevision(0, { signal })
     const known = Math.max(revision, (await consensus.unapplied()).lastIndex)
-    return jobs.hasCaughtUp || (this.#startRevision > 0 && known >= this.#startRevision)
+    return jobs.hasCaughtUp || (this.#startRevision !== NO_REVISION && known >= this.#startRevision)
   }
 
   async *#findLosses(node: NodeState, options: PageOptions): AsyncGenerator<void, void> {
@@ -326,7 +334,7 @@ export class Reconciler {
         { signal },
       )
       const pins = page.flatMap(({ cid, mode: asked }, at) => {
-        const { mode: present, name = '' } = records[at]?.pin ?? {}
+        const { mode: present, name = UNNAMED } = records[at]?.pin ?? {}
         const mode = present === 'recursive' ? present : (asked ?? present)
         return mode === undefined ? [] : { cid, mode, name }
       })

@@ -4,7 +4,7 @@
  * A pass goes through the whole pinset, and stores its position. So a restart neither begins a pass nor repeats one.
  */
 import { pinsetPages } from '@pinset/consensus/internal'
-import type { Pin, PinRecord, VerifyOptions } from '@pinset/interface'
+import { NO_ERROR, type Pin, type PinRecord, type VerifyOptions } from '@pinset/interface'
 import { parseCid } from '@pinset/model'
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -94,7 +94,7 @@ async function findCopies(
 ): Promise<readonly Checked[]> {
   const { cursor, store, watch } = context
   const { error } = await watch.health()
-  if (error !== '') throw new Error(error)
+  if (error !== NO_ERROR) throw new Error(error)
 
   const rows = await cursor.findCopies(
     records.map(({ pin }) => pin.cid),
@@ -153,7 +153,7 @@ async function scrubOne(
 ): Promise<number | undefined> {
   const { logger, verifier, watch } = context
   const { error } = await watch.health()
-  if (error !== '') throw new Error(error)
+  if (error !== NO_ERROR) throw new Error(error)
 
   const options = await prepareCheck(1, settings, signal)
   try {

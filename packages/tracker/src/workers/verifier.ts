@@ -11,6 +11,7 @@ import {
   type IpfsVerification,
   MAX_DAMAGED_LISTED,
   type Pin,
+  UNNAMED,
   type VerifyOptions,
 } from '@pinset/interface'
 import type { CheckRequest } from '@pinset/members'
@@ -193,7 +194,7 @@ export class Verifier {
 
   async #checkForRelease(check: ReleaseCheck, sinceMs: number): Promise<void> {
     const { ipfs, stopping: signal } = this.#context
-    const basePins = check.bases.map((cid) => ({ cid, mode: 'recursive' as const, name: '' }))
+    const basePins = check.bases.map((cid) => ({ cid, mode: 'recursive' as const, name: UNNAMED }))
     const baseCopies = basePins.length === 0 ? [] : await ipfs.copies(basePins, { signal })
     const bases = check.bases.filter((_, at) => baseCopies[at]?.state === 'complete')
 

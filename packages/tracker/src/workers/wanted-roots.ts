@@ -16,6 +16,7 @@ import {
   type PinMode,
   type PinRecord,
   type PinStatus,
+  UNNAMED,
   type WantedPin,
   type WantedRoots,
 } from '@pinset/interface'
@@ -125,7 +126,7 @@ export class PinsetRoots implements WantedRoots {
   /** After a power cut, acknowledged pins may be only in the log. */
   async #listUnapplied(): Promise<readonly WantedPin[]> {
     const pins = (await this.#context.consensus.unapplied()).pins() ?? []
-    return pins.map(({ cid, mode = 'recursive' }) => ({ cid, mode, name: '' }))
+    return pins.map(({ cid, mode = 'recursive' }) => ({ cid, mode, name: UNNAMED }))
   }
 
   /** Leaves out the exceptions. */

@@ -1,5 +1,6 @@
 /** One row for each name. A column that would be empty on this page is left out. */
 import type { ListedName } from '@pinset/client'
+import { UNNAMED } from '@pinset/interface'
 import { bytesText, countText, numberText, ownerToName } from '@pinset/model'
 import type { JSX, RenderableProps } from 'preact'
 
@@ -29,9 +30,9 @@ const COLUMNS: readonly Column<Row>[] = [
   {
     title: 'Versions',
     class: 'number versions',
-    isNeeded: ({ name, versions }) => name !== '' && versions > 1,
+    isNeeded: ({ name, versions }) => name !== UNNAMED && versions > 1,
     cell: ({ name, versions }) =>
-      name !== '' && (
+      name !== UNNAMED && (
         <span class={versions === 1 ? 'not-on-phone' : ''}>
           {numberText(versions)}
           <span class="on-phone"> versions</span>

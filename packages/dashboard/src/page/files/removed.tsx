@@ -1,5 +1,6 @@
 /** The versions that were removed in the last 7 days. */
 import type { RemovedRequest } from '@pinset/client'
+import { UNNAMED, UNNUMBERED } from '@pinset/interface'
 import { bytesText, ownerToName } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
@@ -86,7 +87,9 @@ function RemovedTable({ rows }: { readonly rows: readonly Row[] }): JSX.Element 
 /** An imported version may have no fixed number. Then its CID tells it from the other versions. */
 function removedText(removed: RemovedRequest): string {
   const { name, version, cid } = removed
-  return name !== '' && version === 0 ? `${versionText(removed)} (${shortId(cid.toString())})` : versionText(removed)
+  return name !== UNNAMED && version === UNNUMBERED
+    ? `${versionText(removed)} (${shortId(cid.toString())})`
+    : versionText(removed)
 }
 
 /** @param wanted - a part of a name or the beginning of a CID, in lower case. */

@@ -1,4 +1,5 @@
 /** The names and lists that the cluster follows. */
+import { NO_PROBLEM } from '@pinset/interface'
 import { bytesText } from '@pinset/model'
 import type { JSX } from 'preact'
 
@@ -15,12 +16,12 @@ export function Follows({ everyMs }: { readonly everyMs: number }): JSX.Element 
       <h2>Follows</h2>
       <ul class="rows card">
         {follows.map(({ name, source, maxBytes, lastSuccessMs, problem }) => (
-          <li key={name} class={`machine level-${problem === '' ? 'running' : 'warning'}`}>
+          <li key={name} class={`machine level-${problem === NO_PROBLEM ? 'running' : 'warning'}`}>
             <h3 dir="auto">{name}</h3>
             <p class="machine-state">Last success: {lastSuccessMs === null ? 'none yet' : timeText(lastSuccessMs)}</p>
             <p class="machine-advice machine-notes">{source}</p>
             {maxBytes > 0 && <p class="machine-advice small">Keeps up to {bytesText(maxBytes)}.</p>}
-            {problem !== '' && <p class="machine-advice small">{withCode(fullSentence(problem))}</p>}
+            {problem !== NO_PROBLEM && <p class="machine-advice small">{withCode(fullSentence(problem))}</p>}
           </li>
         ))}
       </ul>

@@ -1,5 +1,6 @@
 /** The IPNS names of the cluster. */
 import { chooseGateway, reachOf, volunteerCommand } from '@pinset/endpoints'
+import { NO_PROBLEM } from '@pinset/interface'
 import type { JSX } from 'preact'
 
 import { client } from '../app.ts'
@@ -22,11 +23,11 @@ export function Publications({ everyMs }: { readonly everyMs: number }): JSX.Ele
       <h2>IPNS names</h2>
       <ul class="rows card">
         {all.map(({ ipnsName, name, isList, value, problem }) => (
-          <li key={ipnsName} class={`machine level-${problem === '' ? 'running' : 'warning'}`}>
+          <li key={ipnsName} class={`machine level-${problem === NO_PROBLEM ? 'running' : 'warning'}`}>
             <h3 dir="auto">{isList ? 'List of public pins' : name}</h3>
             <p class="machine-state">{problem ? 'Has a problem' : value ? 'Published' : 'Waits for a version'}</p>
             <p class="machine-advice machine-notes">/ipns/{ipnsName}</p>
-            {problem !== '' && <p class="machine-advice small">{withCode(fullSentence(problem))}</p>}
+            {problem !== NO_PROBLEM && <p class="machine-advice small">{withCode(fullSentence(problem))}</p>}
             {isList && <VolunteerCommand ipnsName={ipnsName} everyMs={everyMs} />}
           </li>
         ))}

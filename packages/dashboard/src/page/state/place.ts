@@ -3,7 +3,7 @@
  * and bookmarks work.
  */
 import { cidFromText } from '@pinset/endpoints'
-import type { ListedName } from '@pinset/interface'
+import { type ListedName, UNNAMED } from '@pinset/interface'
 import { attempt } from '@pinset/model'
 
 /** A folder or a file in one version of a name. It has a name, a CID, or both. */
@@ -56,7 +56,7 @@ export function placeToHash({ name, owner, cid, version, path, file }: Place): s
  * @param isByCid - open the version with the CID of the row, instead of the newest one.
  */
 export function rowToHash({ name, owner, cid }: ListedName, isByCid: boolean): string {
-  if (name === '') return placeToHash({ cid })
+  if (name === UNNAMED) return placeToHash({ cid })
   return placeToHash({ name, owner, cid: isByCid ? cid : undefined })
 }
 

@@ -1,5 +1,5 @@
 /** The status of the pins that are on the screen. */
-import type { ClusterEvent, GlobalPinInfo } from '@pinset/interface'
+import { type ClusterEvent, type GlobalPinInfo, NO_ERROR } from '@pinset/interface'
 import { signal } from '@preact/signals'
 
 import { client } from '../session.ts'
@@ -34,7 +34,7 @@ export class Statuses {
     const { cid, peerId, ...change } = event
     const info = this.all.value.get(cid.toString())
     // The error in an event has no advice.
-    const isStuck = change.error !== '' && change.progress === undefined
+    const isStuck = change.error !== NO_ERROR && change.progress === undefined
     if (info === undefined || change.status !== 'pinning' || isStuck) return this.#askSoon()
 
     // Progress comes twice a second from each machine.

@@ -1,5 +1,5 @@
 /** The view "Users": who has a token, and how much they store. Only for administrators. */
-import type { UserWithUsage } from '@pinset/interface'
+import { ADMIN_OWNER, type UserWithUsage } from '@pinset/interface'
 import { numberText, usageText } from '@pinset/model'
 import type { JSX } from 'preact'
 
@@ -63,8 +63,8 @@ function User(props: UserProps): JSX.Element {
   const { name, scope, owner, expireAtMs } = user
   const hasOwnPins = scope === 'pin' || scope === 'add'
   const facts = [
-    hasOwnPins && owner !== name && `Shares the pins of ${owner || 'the administrators'}`,
-    hasOwnPins && owner !== '' && usageText(user),
+    hasOwnPins && owner !== name && `Shares the pins of ${owner === ADMIN_OWNER ? 'the administrators' : owner}`,
+    hasOwnPins && owner !== ADMIN_OWNER && usageText(user),
     expireAtMs !== null && `${expireAtMs <= Date.now() ? 'Expired' : 'Expires'} ${timeText(expireAtMs)}`,
   ]
 

@@ -111,11 +111,11 @@ export interface ImportOptions extends AddOptions {
    */
   readonly pin?: (Partial<PinOptions> & { readonly owner?: string | undefined }) | undefined
   /**
-   * With `pin`: make shards of about this size at most. 0: of any size.
+   * With `pin`: make shards of about this size at most. `auto`: the cluster chooses the size.
    *
    * @default shards only for content that fits on too few members
    */
-  readonly shardBytes?: number | undefined
+  readonly shardBytes?: number | 'auto' | undefined
   /** Identifies an upload that has several CAR files. All files with the same id go to the same members. */
   readonly uploadId?: string | undefined
   /** See `IpfsAddOptions.onPartLease`. By default, the leases on this peer end with the upload. */

@@ -1,6 +1,7 @@
 /** Shards the pins that fit whole on too few members. The tracker and the leader name such pins. */
 import { CidSet, dagKey, DagWalk, type GetBlock, storedLinks } from '@pinset/dag'
 import {
+  ADMIN_OWNER,
   NoSpaceError,
   OVER_QUOTA,
   type Pin,
@@ -9,6 +10,7 @@ import {
   RefusedError,
   type Startable,
   type StoredRequest,
+  UNNAMED,
 } from '@pinset/interface'
 import {
   allocationsOf,
@@ -146,11 +148,11 @@ export class OversizedPins implements Startable {
 
   /** The pin that this pin updates, and then the newest versions of its name. */
   async #findOtherVersions({ pin, requests }: PinRecord, signal: AbortSignal): Promise<readonly Pin[]> {
-    const { owner = '', name = '' } = requests.findLast(isRecursive) ?? {}
+    const { owner = ADMIN_OWNER, name = UNNAMED } = requests.findLast(isRecursive) ?? {}
     await using view = await this.#context.consensus.state({ signal })
 
     const cids = pin.pinUpdate === null ? [] : [pin.pinUpdate]
-    if (name !== '') {
+    if (name !== UNNAMED) {
       const versions = view.requests({ by: 'name', owner, name }, { signal })
       for await (const { cid } of take(versions, SEARCHED_VERSIONS)) cids.push(cid)
     }

@@ -67,7 +67,8 @@ async function placeOnce(
   const getBlock: GetBlock = (cid) => reader.getBlock(cid).catch(explainMissing)
   const earlier = await readEarlierShards(isSharded ? record.pin : policy.previous, getBlock)
   const { shardBytes } = await members.plans.askSizes(copies, options)
-  const maxPieceBytes = Math.max(MIN_SHARD_BYTES, Math.min(policy.shardBytes || Infinity, shardBytes))
+  const wantedBytes = typeof policy.shardBytes === 'number' ? policy.shardBytes : Infinity
+  const maxPieceBytes = Math.max(MIN_SHARD_BYTES, Math.min(wantedBytes, shardBytes))
   const locate: CutOptions['locate'] = (cids) => members.locate(cids, options)
   let cutting: Promise<Cut> | undefined
   const cut = (): Promise<Cut> => {

@@ -187,7 +187,7 @@ export class StoredPins implements PinPlacer {
     return (wasComplete && presence.holders.length === 0) || mayBeSpread(presence, this.countCopies(request))
   }
 
-  /** The copies that this request needs. −1: all peers. */
+  /** The copies that this request needs, or `ALL_PEERS`. */
   countCopies({ replicationFactorMin, replicationFactorMax }: PinRequest): number {
     return replicationFactorMin || replicationFactorMax || this.#context.consensus.defaultReplication().min
   }

@@ -2,10 +2,13 @@
 import { chooseUpdated } from '@pinset/catalog'
 import {
   type AbortOptions,
+  ADMIN_OWNER,
+  ALL_PEERS,
   type ImportOptions,
   type PinRecord,
   RefusedError,
   type StoredRequest,
+  UNNAMED,
 } from '@pinset/interface'
 import { explainNoLeader } from '@pinset/members'
 import { allocationsOf } from '@pinset/model'
@@ -30,7 +33,7 @@ export async function findPlacementPolicy(
     parent?.request?.replicationFactorMin ||
     consensus.defaultReplication().min
 
-  if (factor < 0 && pin.userAllocations?.length) {
+  if (factor === ALL_PEERS && pin.userAllocations?.length) {
     throw new RefusedError(
       'all peers would keep this upload, and not only the named peers; add --replication, or leave out --allocations',
     )
@@ -52,10 +55,10 @@ export async function findPlacementPolicy(
 /** The pin that the upload updates, or else the newest version of its name. The new pin inherits from `request`. */
 async function findParent(
   consensus: PoolContext['consensus'],
-  { owner = '', name = '', pinUpdate = null }: NonNullable<ImportOptions['pin']>,
+  { owner = ADMIN_OWNER, name = UNNAMED, pinUpdate = null }: NonNullable<ImportOptions['pin']>,
   { signal }: AbortOptions,
 ): Promise<{ readonly record: PinRecord; readonly request: StoredRequest | undefined } | undefined> {
-  if (name === '' && pinUpdate === null) return undefined
+  if (name === UNNAMED && pinUpdate === null) return undefined
 
   // A peer that is behind may not know the named peers.
   const cids = pinUpdate === null ? [] : [pinUpdate]

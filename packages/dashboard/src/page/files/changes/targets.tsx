@@ -1,5 +1,6 @@
 /** The requests to which a dialog applies. The list of names and the page of a name share their dialogs. */
 import type { ListedName, ListedRequest, RequestFilters } from '@pinset/client'
+import { UNNAMED } from '@pinset/interface'
 import { countText } from '@pinset/model'
 import type { JSX } from 'preact'
 
@@ -24,7 +25,7 @@ export function rowToTarget(row: ListedName, isByCid: boolean): Target {
   const { name, owner, cid } = row
   const title = titleOf(row)
 
-  if (name === '') {
+  if (name === UNNAMED) {
     const scope = row.versions > 1 ? ` (${row.versions} pins, of all owners)` : ''
     return { ...row, title: `${title}${scope}`, filters: { name, cid } }
   }
@@ -38,7 +39,7 @@ export function versionsToTarget(shown: ListedRequest, versions: readonly Listed
   const own = versions.filter((each) => each.owner === owner)
   const { createdMs } = own[0] ?? shown
 
-  const filters = { name, owner, cid: name === '' ? cid : undefined }
+  const filters = { name, owner, cid: name === UNNAMED ? cid : undefined }
   return { name, owner, createdMs, versions: own.length, title: titleOf(shown), filters }
 }
 

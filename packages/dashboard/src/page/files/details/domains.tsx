@@ -1,6 +1,6 @@
 /** The domains of a name, and the dialog that adds one. */
 import type { DomainStatus } from '@pinset/endpoints'
-import { type OwnedName, SecretFilesError } from '@pinset/interface'
+import { NO_PROBLEM, type OwnedName, SecretFilesError } from '@pinset/interface'
 import { checkWebsite } from '@pinset/model'
 import type { JSX } from 'preact'
 
@@ -41,7 +41,7 @@ export function PublishedDomain({ domain, served, problem }: DomainStatus): JSX.
       {session.may('admin') && (
         <Button label="Unpublish" look="link" aria-label={`Unpublish ${domain}`} onClick={() => openDialog(question)} />
       )}
-      {problem !== '' && <p class="reason">{withCode(sentence(problem))}</p>}
+      {problem !== NO_PROBLEM && <p class="reason">{withCode(sentence(problem))}</p>}
     </div>
   )
 }

@@ -1,6 +1,6 @@
 /** One name: the files of one version, all versions, the copies, and who gets the content. */
 import type { ListedRequest } from '@pinset/client'
-import type { Pin } from '@pinset/interface'
+import { ADMIN_OWNER, type Pin, UNNAMED } from '@pinset/interface'
 import { bytesText, isReservedOwner, ownerToName } from '@pinset/model'
 import type { JSX } from 'preact'
 
@@ -24,9 +24,9 @@ const MAX_OTHERS = 20
 
 export function NamePage({ place }: { readonly place: Place }): JSX.Element {
   // The API has empty texts for a pin without a name, and for the administrators.
-  const { name = '', owner = '', cid } = place
+  const { name = UNNAMED, owner = ADMIN_OWNER, cid } = place
   const { value, error } = useReading(async (signal) => {
-    const selection = name === '' ? { cid } : { name, owner }
+    const selection = name === UNNAMED ? { cid } : { name, owner }
     const requests = await Array.fromAsync(client.requests({ ...selection, limit: MAX_VERSIONS, signal }))
     return requests.filter((request) => request.name === name)
   })
@@ -34,7 +34,7 @@ export function NamePage({ place }: { readonly place: Place }): JSX.Element {
   const versions = value?.filter(({ id }) => !removals.has(id)) ?? []
   const shown = versions.find((each) => isAt(place, each))
   const title = cid === undefined ? readable(name) : titleOf({ name, cid })
-  const mayRename = session.may('pin') && name !== '' && !isReservedOwner(owner)
+  const mayRename = session.may('pin') && name !== UNNAMED && !isReservedOwner(owner)
 
   return (
     <div class="name-page stack">
@@ -55,7 +55,7 @@ export function NamePage({ place }: { readonly place: Place }): JSX.Element {
 }
 
 function isAt(place: Place, { cid, version, owner, name }: ListedRequest): boolean {
-  if (name === '') return place.owner === undefined || place.owner === ownerToName(owner)
+  if (name === UNNAMED) return place.owner === undefined || place.owner === ownerToName(owner)
   return (place.version ?? version) === version && cid.equals(place.cid ?? cid)
 }
 
@@ -105,7 +105,7 @@ function Facts({ shown }: { readonly shown: ListedRequest }): JSX.Element {
           Added <Time ms={createdMs} />
         </span>
       )}
-      {owner !== '' && owner !== session.user.value.owner && <span>Owner: {ownerToName(owner)}</span>}
+      {owner !== ADMIN_OWNER && owner !== session.user.value.owner && <span>Owner: {ownerToName(owner)}</span>}
       {expireAtMs !== null && (
         <span>
           Kept until <Time ms={expireAtMs} />

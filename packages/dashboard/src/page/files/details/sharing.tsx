@@ -1,5 +1,5 @@
 /** Who gets the content of a name: its visibility, its domains, and links. */
-import type { ContentVisibility } from '@pinset/interface'
+import { type ContentVisibility, UNNAMED } from '@pinset/interface'
 import { awaitsProvenance, isLoopback } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
@@ -34,7 +34,7 @@ export function Sharing({ place, shown, versions }: VersionProps): JSX.Element {
       </p>
       <div class="actions row wraps">
         <Button label="Copy CID" look="small" onClick={() => copy(cid, 'CID copied')} />
-        {session.may('admin') && shown.name !== '' && (
+        {session.may('admin') && shown.name !== UNNAMED && (
           <DialogButton label="Publish on a domain" form={<Publish name={shown.name} owner={shown.owner} />} />
         )}
         {session.may('pin') && !isAllPrivate && (

@@ -1,5 +1,6 @@
 /** The versions of a name, and the buttons that roll back and remove them. */
 import { ApiError, type ListedRequest } from '@pinset/client'
+import { ADMIN_OWNER, KEEP_ALL, UNNAMED } from '@pinset/interface'
 import { bytesText, countText, numberText, ownerToName } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
@@ -32,8 +33,8 @@ export function Versions(props: VersionProps & { readonly others: readonly Liste
   const page = Math.min(wanted, Math.ceil(versions.length / PAGE_VERSIONS) - 1)
   const rows = versions.slice(page * PAGE_VERSIONS, (page + 1) * PAGE_VERSIONS)
 
-  const isNamed = shown.name !== ''
-  const keep = versions[0]?.keep ?? 0
+  const isNamed = shown.name !== UNNAMED
+  const keep = versions[0]?.keep ?? KEEP_ALL
   const otherNames = others.filter(({ name, owner }) => name !== shown.name || (isNamed && owner !== shown.owner))
   const hashOf = (each: ListedRequest): string => {
     if (!isNamed) return placeToHash({ ...place, owner: ownerToName(each.owner) })
@@ -80,8 +81,8 @@ export function Versions(props: VersionProps & { readonly others: readonly Liste
 }
 
 function labelOf(request: ListedRequest): string {
-  const label = request.name === '' ? 'a pin without a name' : versionText(request)
-  return request.owner === '' ? label : `${label} of ${request.owner}`
+  const label = request.name === UNNAMED ? 'a pin without a name' : versionText(request)
+  return request.owner === ADMIN_OWNER ? label : `${label} of ${request.owner}`
 }
 
 /** One version has an undo. All versions, and the last version of a published name, need a confirmation. */
@@ -100,14 +101,14 @@ function RemoveButtons(props: VersionProps & { readonly isShared: boolean }): JS
     if (isLast && domains.length > 0) return askForAll()
 
     const remark = isShared ? '. Another pin keeps the content' : ''
-    removals.remove(shown, isLast || name === '' ? title : `version ${version} of ${title}`, remark)
+    removals.remove(shown, isLast || name === UNNAMED ? title : `version ${version} of ${title}`, remark)
 
-    const rest = name === '' ? { ...place, owner: undefined } : inNewest(place)
+    const rest = name === UNNAMED ? { ...place, owner: undefined } : inNewest(place)
     location.replace(isLast ? '#' : placeToHash(rest))
   }
 
-  const label = name === '' ? 'Remove this pin' : `Remove version ${version}`
-  const hasAll = !isLast && name !== '' && versions.length < MAX_VERSIONS
+  const label = name === UNNAMED ? 'Remove this pin' : `Remove version ${version}`
+  const hasAll = !isLast && name !== UNNAMED && versions.length < MAX_VERSIONS
   return (
     <div class="actions row wraps">
       <Button label={isLast ? 'Remove from all machines' : label} look="small danger" onClick={removeOne} />
@@ -120,7 +121,7 @@ function RemoveButtons(props: VersionProps & { readonly isShared: boolean }): JS
 export function OldVersion({ place, shown, versions }: VersionProps): JSX.Element | null {
   const [newest] = versions
   const { name, owner, version } = shown
-  if (newest === undefined || newest === shown || name === '') return null
+  if (newest === undefined || newest === shown || name === UNNAMED) return null
 
   const newestHash = placeToHash(inNewest(place))
   const rollBack = async (): Promise<void> => {
@@ -143,7 +144,7 @@ export function OldVersion({ place, shown, versions }: VersionProps): JSX.Elemen
     <Form title={`Roll back to version ${version}?`} action="Roll back" run={rollBack}>
       <p>
         This adds a new version with the content of version {version}.{' '}
-        {newest.keep === 0
+        {newest.keep === KEEP_ALL
           ? `Version ${newest.version} stays, so you can return to it.`
           : `The cluster then keeps only the newest ${countText(newest.keep, 'version')}.`}
       </p>
