@@ -67,7 +67,7 @@ export const nameMutants: readonly Mutant[] = [
     id: 'content-names-first-retention-covers-imports',
     file: 'packages/catalog/src/versions/retention.ts',
     find: 'request.version === UNNUMBERED &&',
-    replace: 'false &&',
+    replace: 'request.version < UNNUMBERED &&',
     harm: 'The first nightly upload removes imported pins.',
     test: { file, name: 'first retention' },
   },

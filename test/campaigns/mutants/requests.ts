@@ -92,7 +92,7 @@ export const requestMutants: readonly Mutant[] = [
   {
     id: 'q-last-factor-wins',
     file: merge,
-    find: 'a === -1 || b === -1 ? -1 : Math.max(a, b)',
+    find: 'a === ALL_PEERS || b === ALL_PEERS ? ALL_PEERS : Math.max(a, b)',
     replace: 'b',
     harm: 'One user lowers the number of copies of the content of another.',
   },
