@@ -75,8 +75,9 @@ describe.skipIf(!hasKubo || !hasTools('nginx')).each(['the built-in node', 'Kubo
     const query = `replication=1&user-allocations=${holder.runFile.peerId}&stream-channels=false`
     expect((await send(`${holder.runFile.api}/add?${query}`, { method: 'POST', body })).status).toBe(200)
 
-    // Nobody has asked for the parents of this block.
-    expect(await (await fetch(`${cluster.peer(3).runFile.gateway}/ipfs/${deep.toString()}`)).text()).toBe('"deep"')
+    // Nobody has asked for the parents of this block, so only the index of a built-in node knows its pin.
+    const inner = await fetch(`${cluster.peer(3).runFile.gateway}/ipfs/${deep.toString()}`)
+    expect([inner.status, (await inner.text()) === '"deep"']).toEqual(kind === 'Kubo' ? [404, false] : [200, true])
     const cids = [root]
     for (const cid of cids) {
       const bytes = await (await fetch(`${gateway}/ipfs/${cid.toString()}?format=raw`)).bytes()

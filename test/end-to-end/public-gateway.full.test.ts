@@ -194,7 +194,7 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gatewa
       '1',
     )
     const file = await childOf(notes, 'a.json')
-    await isServed(`/ipfs/${file}`)
+    for (const path of [`${notes}/a.json`, file]) await isServed(`/ipfs/${path}`)
     await peer.must('pin', 'add', file, '--public')
     const asLink = `/ipfs/${withCodec(file, CODECS.dagJson)}`
     expect(await get(`${asLink}?format=raw`)).toMatchObject({

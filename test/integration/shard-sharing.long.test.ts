@@ -223,8 +223,10 @@ describe.skipIf(!hasKubo)('a sharded pin beside Kubo', { timeout: 180_000 }, () 
 
     await peer.cluster.changeDenyRules({ rules: [`/ipfs/${cids['bad']}`] })
 
-    await expect.poll(() => statusOf('good'), WAIT).toBe(200)
-    expect(await statusOf('bad/small')).toBe(404)
+    await expect.poll(async () => (await peer.visit(`/ipfs/${cids['']}/good`)).status, WAIT).toBe(200)
+    // The gateway caches the links of the blocks that it serves.
+    for (const shard of await listShards(peer, cids[''])) await peer.visit(`/ipfs/${shard}?format=raw`)
+    expect([await statusOf('good'), await statusOf('bad/small')]).toEqual([200, 404])
   })
 })
 

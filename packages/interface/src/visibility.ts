@@ -13,8 +13,8 @@ export interface ContentVisibility {
   /** The CID of the public pin. Missing if it belongs to another owner, whose pins the caller cannot see. */
   readonly publicPin?: CID
   /**
-   * For private content: the names of members that gave no response. A public folder that only they have may contain
-   * the CID.
+   * For private content: the names of members that gave no response, or that have a Kubo. A public folder that only
+   * they have may contain the CID.
    */
   readonly uncheckedPeers?: readonly string[]
 }
@@ -22,8 +22,7 @@ export interface ContentVisibility {
 /** The part of `Cluster` that tells whether content is public. */
 export interface ClusterVisibility {
   /**
-   * Returns whether this CID is public, by its own pin or inside another public pin. Asks all reachable members. A
-   * member with a Kubo may miss a public pin that contains the CID.
+   * Returns whether this CID is public, by its own pin or inside another public pin. Asks all reachable members.
    */
   visibility(cid: CID, options?: ReadOptions): Promise<ContentVisibility>
 }

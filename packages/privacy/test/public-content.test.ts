@@ -9,7 +9,6 @@ import { FakeRpc } from '../../members/test/support/fake-rpc.ts'
 import { cidOf, memberOf, publicPinOf as pinOf } from '../../members/test/support/samples.ts'
 import { type SoloConsensus, startConsensus } from '../../members/test/support/solo-consensus.ts'
 import { PUBLIC_PINS } from '../src/serving/calls.ts'
-import type { WalkLimits } from '../src/serving/public-blocks.ts'
 import { PublicContent } from '../src/serving/public-content.ts'
 
 const ROOT = cidOf('root')
@@ -157,7 +156,7 @@ describe('PublicContent with other members', () => {
 })
 
 /** A Kubo that stores a chain of blocks from `root` to `leaf`. */
-async function startWithKubo(limits: Partial<WalkLimits> = {}) {
+async function startWithKubo() {
   const stored = new Map<string, Uint8Array>()
   const store = (value: unknown): CID => {
     const bytes = codecOf('dag-json').encode(value)
@@ -179,7 +178,7 @@ async function startWithKubo(limits: Partial<WalkLimits> = {}) {
     [Symbol.dispose]() {},
   })
   const consensus = await startConsensus()
-  const content = new PublicContent({ consensus, rpc: new FakeRpc(), access: undefined, content: { open } }, limits)
+  const content = new PublicContent({ consensus, rpc: new FakeRpc(), access: undefined, content: { open } })
   await content.start()
   onTestFinished(() => content.stop())
   await turn()
@@ -192,9 +191,11 @@ async function startWithKubo(limits: Partial<WalkLimits> = {}) {
   return { consensus, content, kubo, stored, store, reads, isServed, root, middle, leaf }
 }
 
+const LIST = { ...PUBLIC, owner: INTERNAL_OWNER, name: 'pinset-list' }
+
 describe('PublicContent with a Kubo', () => {
-  it('serves a DAG block by block without a walk, until its pin becomes private', async () => {
-    const { consensus, content, isServed, root, middle, leaf } = await startWithKubo({ maxBlocks: 0 })
+  it('serves a DAG block by block from its root, until its pin becomes private', async () => {
+    const { consensus, content, isServed, root, middle, leaf } = await startWithKubo()
     expect(await isServed(middle)).toBe(false)
     for (const cid of [root, middle, leaf]) expect(await isServed(cid)).toBe(true)
     expect(await isServed(CID.createV1(0x71, middle.multihash))).toBe(false)
@@ -210,36 +211,35 @@ describe('PublicContent with a Kubo', () => {
     const block = store([secret])
     const pin = store([CID.createV1(RAW, block.multihash)])
     await consensus.put({ ...PUBLIC, cid: pin })
-    expect([await isServed(block), await isServed(secret)]).toEqual([true, false])
+    expect([await isServed(pin), await isServed(block), await isServed(secret)]).toEqual([true, true, false])
     await expect((await content.open(block)).getBlock(secret)).rejects.toMatchObject(REFUSED)
-    expect(await content.parentOf(block, {})).toBeUndefined()
+    await expect(content.parentOf(block, {})).rejects.toThrow('does not know')
     await consensus.logUnpin(pin)
     expect(await isServed(block)).toBe(false)
   })
 
-  it.each([{ maxPins: 0 }, { maxBlocks: 1 }, { maxLinks: 1 }])(
-    'says "no parent" only after a whole walk: %o',
-    async (limits) => {
-      const whole = await startWithKubo()
-      expect(await whole.content.parentOf(cidOf('other'), {})).toBeUndefined()
-      const { content } = await startWithKubo(limits)
-      await expect(content.parentOf(cidOf('other'), {})).rejects.toThrow('has not read all')
-    },
-  )
+  it('names the pin above a served block, and never says that a block has no public pin', async () => {
+    const { content, isServed, root, middle } = await startWithKubo()
+    await expect(content.parentOf(middle, {})).rejects.toThrow('does not know')
+    await isServed(root)
+    expect(await content.parentOf(middle, {})).toEqual(root)
+  })
 
-  it.each([{ maxPins: 0 }, { maxBlocks: 2 }])(
-    'serves the public list after a restart, also beyond %o',
-    async (limits) => {
-      const { consensus, store, isServed } = await startWithKubo(limits)
-      const shard = store('shard')
-      const cid = store([store([CID.createV1(RAW, shard.multihash)])])
-      await consensus.silently(() => consensus.put({ ...PUBLIC, owner: INTERNAL_OWNER, name: 'pinset-list', cid }))
-      expect(await isServed(shard)).toBe(true)
-    },
-  )
+  it('serves the blocks of each version of the public list after a restart, until it is removed', async () => {
+    const { consensus, store, isServed } = await startWithKubo()
+    const [old, shared, added] = [store('old'), store('shared'), store('added')]
+    const indexOf = (...shards: CID[]): CID =>
+      store([store(shards.map(({ multihash }) => CID.createV1(RAW, multihash)))])
+    const versions = [indexOf(old, shared), indexOf(shared, added)] as const
+    for (const cid of versions) await consensus.silently(() => consensus.put({ ...LIST, cid }))
+    for (const cid of [old, shared, added]) expect(await isServed(cid)).toBe(true)
+
+    await consensus.logUnpin(versions[0])
+    expect([await isServed(old), await isServed(shared), await isServed(added)]).toEqual([false, true, true])
+  })
 
   it('serves shared blocks for the version that remains', async () => {
-    const { consensus, content, store, isServed, root, middle, leaf } = await startWithKubo({ maxBlocks: 0 })
+    const { consensus, content, store, isServed, root, middle, leaf } = await startWithKubo()
     const next = store([middle, 'version 2'])
     await consensus.put({ ...PUBLIC, cid: next })
     await isServed(next)
@@ -251,36 +251,37 @@ describe('PublicContent with a Kubo', () => {
     for (const cid of [next, middle, leaf]) expect(await isServed(cid)).toBe(true)
   })
 
-  it('walks only recursive public pins, offline, after the first miss, and not again for other CIDs', async () => {
+  it('reads only the public list, offline, after the first miss, and not again for other CIDs', async () => {
     vi.useFakeTimers({ toFake: ['performance'] })
     onTestFinished(() => void vi.useRealTimers())
-    const { consensus, store, reads, isServed, root, middle, leaf } = await startWithKubo()
-    const secret = store('secret')
+    const { consensus, store, reads, isServed } = await startWithKubo()
+    const [secret, entry] = [store('secret'), store('entry')]
+    const list = store([entry])
     await consensus.put({ ...PRIVATE, cid: store([secret]) })
-    await consensus.put({ ...PUBLIC, cid: store([secret, 'direct']), mode: 'direct' })
+    await consensus.put({ ...LIST, cid: list })
     await turn()
     expect(reads).toEqual([])
+
     expect(await isServed(secret)).toBe(false)
     vi.advanceTimersByTime(3_600_000)
     expect(await isServed(cidOf('unknown'))).toBe(false)
-    expect(reads).toEqual([root, middle, leaf].map((cid) => ({ cid, offline: true })))
-    expect(await isServed(leaf)).toBe(true)
+    expect(reads).toEqual([list, entry].map((cid) => ({ cid, offline: true })))
   })
 
-  it('walks again after a pause if a block was missing, and at once for a new pin', async () => {
+  it('reads the public list again after a pause if a block was missing, and at once for a new version', async () => {
     vi.useFakeTimers({ toFake: ['performance'] })
     onTestFinished(() => void vi.useRealTimers())
-    const { consensus, stored, store, isServed, middle, leaf } = await startWithKubo()
-    const expectAfterPause = async (cid: CID): Promise<void> => {
-      expect(await isServed(cid)).toBe(false)
-      vi.advanceTimersByTime(1000)
-      expect(await isServed(cid)).toBe(true)
-    }
+    const { consensus, stored, store, isServed, root, middle, leaf } = await startWithKubo()
+    await consensus.put({ ...LIST, cid: root })
     stored.delete(middle.toString())
     expect(await isServed(leaf)).toBe(false)
+
     store([leaf])
-    await expectAfterPause(leaf)
-    await consensus.put({ ...PUBLIC, cid: store([store('new')]) })
+    expect(await isServed(leaf)).toBe(false)
+    vi.advanceTimersByTime(1000)
+    expect(await isServed(leaf)).toBe(true)
+
+    await consensus.put({ ...LIST, cid: store([store('new')]) })
     expect(await isServed(store('new'))).toBe(true)
   })
 
@@ -288,6 +289,7 @@ describe('PublicContent with a Kubo', () => {
     const { consensus, content, kubo, store, isServed, leaf } = await startWithKubo()
     const secret = store('secret')
     await consensus.put({ ...PRIVATE, cid: secret })
+    await consensus.put({ ...LIST, cid: store([leaf]) })
     const slow = Promise.withResolvers<void>()
     kubo.isFree = slow.promise
     onTestFinished(() => slow.resolve())
@@ -296,11 +298,5 @@ describe('PublicContent with a Kubo', () => {
     }
     slow.resolve()
     await vi.waitFor(async () => expect([await isServed(leaf), await isServed(secret)]).toEqual([true, false]), 10_000)
-  })
-
-  it.each([{ maxBlocks: 1 }, { maxBytes: 1 }, { maxLinks: 1 }])('ends a walk at %o', async (limits) => {
-    const { reads, isServed, leaf } = await startWithKubo(limits)
-    expect(await isServed(leaf)).toBe(false)
-    expect(reads).toHaveLength(1)
   })
 })

@@ -27,7 +27,7 @@ export async function findStillPublic<Pin extends Labelled>(
     const found = await context.client.visibility(pin.cid, { consistency: 'linearizable' })
     if (found.uncheckedPeers !== undefined) {
       context.note(
-        `warning: ${found.uncheckedPeers.join(', ')} could not be asked whether a public folder contains ${pin.label}; repeat this command later`,
+        `warning: ${found.uncheckedPeers.join(', ')} cannot tell whether a public folder contains ${pin.label}; repeat this command later, or check the public folders yourself if a peer uses a Kubo`,
       )
     }
     if (found.visibility === 'public') {

@@ -32,7 +32,7 @@ import pLimit from 'p-limit'
 import { readDenylist, watchDenylist } from '../deny/deny-table.ts'
 import { MemberSearch, type MemberSearchComponents, type Search } from './member-search.ts'
 import type { NodeAccess } from './node-access.ts'
-import { PublicBlocks, type WalkLimits } from './public-blocks.ts'
+import { isInternal, PublicBlocks } from './public-blocks.ts'
 import { PublicModes } from './public-modes.ts'
 
 export interface PublicContentComponents extends MemberSearchComponents {
@@ -49,7 +49,7 @@ export interface PublicContentComponents extends MemberSearchComponents {
     | 'waitForRevision'
     | 'waitForSync'
   >
-  /** Undefined: the node has no index of links, so this peer walks the public pins. */
+  /** Undefined: the node has no index of links, so it cannot name the pin above a block. */
   readonly access: Pick<IpfsAccess, 'publicPins'> | undefined
   /** Undefined without `access`. */
   readonly roots?: Pick<NodeAccess, 'flush' | 'hasDenyRules' | 'settle'> | undefined
@@ -97,27 +97,26 @@ export class PublicContent implements Startable {
    */
   #cache = new LRUCache<string, Grant>(CACHE_LIMIT)
 
-  constructor(components: PublicContentComponents, limits?: Partial<WalkLimits>) {
+  constructor(components: PublicContentComponents) {
     this.#components = components
     this.#modes = new PublicModes(components, this.#stopped.signal)
-    this.#blocks = new PublicBlocks({ ...components, modes: this.#modes }, limits)
+    this.#blocks = new PublicBlocks(components, this.#stopped.signal)
     this.#members = new MemberSearch(components)
   }
 
   async start(): Promise<void> {
-    const { access, consensus } = this.#components
+    const { consensus } = this.#components
     const invalidate = (): void => {
       this.#cache = new LRUCache(CACHE_LIMIT)
+    }
+    const onReset = (): void => {
+      invalidate()
       this.#blocks.outdate()
     }
     const onChanges = (changes: readonly PinChange[]): void => {
       // A new pin and the report of a copy take no right away.
       if (changes.some(({ before, isReport }) => before !== undefined && isReport !== true)) invalidate()
-      if (access !== undefined) return
-
-      for (const { record } of changes) {
-        if (record !== undefined) this.#blocks.addPin(record.pin)
-      }
+      if (changes.some(({ before, record }) => isInternal(record ?? before))) this.#blocks.outdate()
     }
     const onStatus = ({ relation, isLeftBehind }: ClusterStatus): void => {
       this.#isAbsent = relation === 'removed' || isLeftBehind
@@ -125,7 +124,7 @@ export class PublicContent implements Startable {
     }
 
     this.#ends.push(
-      consensus.followChanges({ onChanges, onReset: invalidate }),
+      consensus.followChanges({ onChanges, onReset }),
       watchDenylist(consensus, () => {
         this.#denyChanges += 1
         this.#blocks.forget()
@@ -148,7 +147,7 @@ export class PublicContent implements Startable {
   async stop(): Promise<void> {
     for (const end of this.#ends.splice(0)) end()
     this.#stopped.abort(new Error('the peer is stopping'))
-    await this.#blocks.stop()
+    await this.#blocks.walk
   }
 
   /**
@@ -160,7 +159,7 @@ export class PublicContent implements Startable {
    * @throws {NoLeaderError} when this peer has not caught up since its start, or was removed: any pin may have become
    *   private. This error also replaces `NotFoundError` while this peer is cut off or behind.
    * @throws {OverloadedError} when the IPFS node of this peer is down. This error also replaces `NotFoundError` while
-   *   a member is busy, or searches the public pins of a Kubo.
+   *   a member is busy, or reads its internal pins from a Kubo.
    */
   async open(root: CID, options: PublicOpenOptions = {}): Promise<DagReader> {
     if (this.#isNodeDown) await this.#recheckNode()
@@ -194,15 +193,14 @@ export class PublicContent implements Startable {
   /**
    * A recursive public pin that contains this CID, as far as the IPFS node of this peer shows it.
    *
-   * @throws {Error} when no pin was found, but this peer has not read all its public pins yet.
+   * @throws {Error} when no pin was found, but the node has no index of links, or may lack a public pin.
    */
   async parentOf(cid: CID, options: AbortOptions): Promise<CID | undefined> {
     const { roots } = this.#components
-    const isNodeCurrent = this.#hasCaughtUp && (roots === undefined || (await roots.flush()))
+    const isNodeCurrent = this.#hasCaughtUp && roots !== undefined && (await roots.flush())
     const { pin } = await this.#searchHere(cid, options)
 
-    const isCertain = isNodeCurrent && (roots !== undefined || this.#blocks.isComplete)
-    if (pin === undefined && !isCertain) throw new Error('this peer has not read all its public pins')
+    if (pin === undefined && !isNodeCurrent) throw new Error('this peer does not know all blocks of its public pins')
     return pin
   }
 
@@ -292,8 +290,8 @@ export class PublicContent implements Startable {
     const pin = await this.#findKnownPin(cid, options)
     if (pin !== undefined) return { pin }
 
-    await (access === undefined ? this.#blocks.refresh() : roots?.settle())
-    return { isBusy: this.#blocks.isWalking, pin: await this.#findKnownPin(cid, options) }
+    await (access === undefined ? this.#blocks.walkInternalPins() : roots?.settle())
+    return { isBusy: this.#blocks.walk !== undefined, pin: await this.#findKnownPin(cid, options) }
   }
 
   /**

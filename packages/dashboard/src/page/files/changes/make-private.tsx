@@ -24,7 +24,10 @@ export function MakePrivate({ targets, onSuccess }: ChangeProps): JSX.Element {
       </p>
       <DomainWarning targets={targets} />
       {cluster.hasKubo.value && (
-        <p class="note is-warning">A machine with a Kubo still gives it to every IPFS node that can reach it.</p>
+        <p class="note is-warning">
+          A machine with a Kubo still gives it to every IPFS node that can reach it. Such a machine also cannot tell
+          whether a public folder contains it.
+        </p>
       )}
     </Form>
   )
@@ -47,6 +50,10 @@ async function checkPrivate(target: Target, signal: AbortSignal): Promise<void> 
     for (const name of found.uncheckedPeers ?? []) unchecked.add(name)
   }
 
+  // A repeat would not help with a Kubo, and the form has warned of it.
+  for (const { name, ipfs } of cluster.peers.value.values()) {
+    if (ipfs?.servesEverybody === true) unchecked.delete(name)
+  }
   if (unchecked.size > 0) {
     throw new Error(
       `it is set to private, but ${allOf([...unchecked])} could not be asked whether a public folder contains it. Repeat this later.`,
