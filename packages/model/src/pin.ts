@@ -24,7 +24,10 @@ export function toPlacement(lists: {
   return peers.length === 0 ? EVERYWHERE : { kind: 'peers', peers }
 }
 
-/** The peers that were chosen for this pin. To learn why there are none, read `placement.kind`. */
+/**
+ * The peers that the allocator has chosen for this pin. It chooses none for a pin on all peers, and none for a sharded
+ * pin. To learn who keeps the content, use `isAllocatedTo` or `placement`.
+ */
 export function allocationsOf(pin: Partial<Pick<Pin, 'placement'>> | undefined): readonly PeerId[] {
   return pin?.placement?.kind === 'peers' ? pin.placement.peers : []
 }

@@ -172,4 +172,10 @@ describe('DepartureCheck', () => {
     respond('b', () => consensus.put(pinOn('ac')).then(() => ({})))
     expect(await findNeeded()).toContain('a unknown')
   })
+
+  it('lets nobody go if a snapshot brings such a move', async () => {
+    await consensus.put(pinOn('ab'))
+    respond('b', () => consensus.asSnapshot(() => consensus.put(pinOn('ac'))).then(() => ({})))
+    expect(await findNeeded()).toContain('a unknown')
+  })
 })

@@ -33,7 +33,7 @@ import {
   failureText,
   type MemberResults,
 } from '@pinset/members'
-import { allocationsOf, nameOf, splitList, sumBy } from '@pinset/model'
+import { nameOf, splitList, sumBy } from '@pinset/model'
 import { declareCall, field } from '@pinset/protocol'
 import { CID } from 'multiformats/cid'
 import * as z from 'zod'
@@ -173,9 +173,10 @@ export class Adoption {
   /** The forecast follows the rule of `allocate`: a pin with too few holders gets as many as its largest factor. */
   #countMoves({ request, holders, unnamed }: Surveyed, pin: Pin | undefined): { copies: number; surplus: number } {
     if (pin !== undefined && pin.placement.kind === 'peers') {
+      const { peers } = pin.placement
       return {
-        copies: allocationsOf(pin).filter((peerId) => !holders.includes(peerId)).length,
-        surplus: unnamed.filter((peerId) => !allocationsOf(pin).includes(peerId)).length,
+        copies: peers.filter((peerId) => !holders.includes(peerId)).length,
+        surplus: unnamed.filter((peerId) => !peers.includes(peerId)).length,
       }
     }
 

@@ -3,7 +3,6 @@
  * They are the rest of their owner's counters.
  */
 import type { AllocationSum, Pin } from '@pinset/interface'
-import { allocationsOf } from '@pinset/model'
 import { createCodec, field, pb } from '@pinset/protocol'
 import type { Rows, Table } from '@pinset/replica'
 import { hash } from 'node:crypto'
@@ -30,7 +29,7 @@ export function ownerPrefix(owner: string): string {
 export function countAllocation(rows: Rows, owner: string, pin: Pin | undefined, by: 1 | -1): void {
   if (pin === undefined || pin.placement.kind !== 'peers') return
 
-  const sorted = allocationsOf(pin).toSorted()
+  const sorted = pin.placement.peers.toSorted()
   const key = ownerPrefix(owner) + hash('sha256', sorted.join(), 'base64url')
   const { pins = 0, bytes = 0, unknownSizes = 0 } = rows.get(ALLOCATIONS, key) ?? {}
 

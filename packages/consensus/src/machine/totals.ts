@@ -1,6 +1,6 @@
 /** The number and the size of the pins, so that nobody has to count them. */
 import type { PinRecord } from '@pinset/interface'
-import { allocationsOf, isShard } from '@pinset/model'
+import { isShard } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import type { Rows, Table } from '@pinset/replica'
 import * as z from 'zod'
@@ -44,12 +44,11 @@ export function findSum({ sums }: Totals, peerId = EVERYWHERE): ValueOf<typeof s
 
 /** Adds a pin to the totals, or takes it away. */
 export function countPin(rows: Rows, record: PinRecord, by: 1 | -1): void {
-  const { bytes } = record.pin
-  const allocations = allocationsOf(record.pin)
+  const { bytes, placement } = record.pin
   const totals = rows.get(TOTALS, '') ?? NO_TOTALS
-  if (record.pin.placement.kind === 'shards') return rows.set(TOTALS, '', { ...totals, pins: totals.pins + by })
+  if (placement.kind === 'shards') return rows.set(TOTALS, '', { ...totals, pins: totals.pins + by })
 
-  const holders: readonly string[] = allocations.length === 0 ? [EVERYWHERE] : allocations
+  const holders: readonly string[] = placement.kind === 'everywhere' ? [EVERYWHERE] : placement.peers
   const sums = totals.sums.filter(({ peerId }) => !holders.includes(peerId))
   for (const peerId of new Set(holders)) {
     const before = findSum(totals, peerId)

@@ -29,7 +29,8 @@ import { readDenylist, watchDenylist } from '../deny/deny-table.ts'
 import { rootStateOf } from './root-state.ts'
 
 export interface NodeAccessComponents {
-  readonly consensus: FeedSource & Pick<Consensus & ExtensionHost, 'all' | 'isDiverged' | 'isOnHold' | 'ready'>
+  readonly consensus: FeedSource &
+    Pick<Consensus & ExtensionHost, 'all' | 'events' | 'isDiverged' | 'isOnHold' | 'ready'>
   readonly ipfs: Pick<IpfsCopies, 'apply'>
   readonly access: Pick<IpfsAccess, 'beginRoots' | 'resume' | 'setDenyRows'>
   readonly watch: Pick<IpfsWatch, 'check' | 'instance' | 'onCheck'>

@@ -11,7 +11,6 @@ import {
   type PinRecord,
   type PinToMake,
 } from '@pinset/interface'
-import { allocationsOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'
 
@@ -200,17 +199,17 @@ export class Jobs {
     const { consensus, reporter } = this.#context
     if (!reporter.isNeeded(record)) return undefined
 
-    const allocations = allocationsOf(record.pin)
-    const holders =
-      allocations.length > 0 ? allocations : consensus.peers().membership.members.map(({ peerId }) => peerId)
-    const first = allocations[0] ?? consensus.leader()
+    const { placement } = record.pin
+    const chosen = placement.kind === 'peers' ? placement.peers : undefined
+    const holders = chosen ?? consensus.peers().membership.members.map(({ peerId }) => peerId)
+    const first = chosen?.[0] ?? consensus.leader()
     const turn = first === this.peerId ? 0 : holders.filter((each) => each !== first).indexOf(this.peerId) + 1
 
     const mayPublish = reporter.mayPublish(record)
     if (!mayPublish) return { turn, mayPublish }
 
     // If all peers hold the pin, one of them usually knows its provenance. That peer gets the first turn.
-    return { turn: Math.min(allocations.length === 0 ? turn + 1 : turn, MAX_PUBLISHING_TURN), mayPublish }
+    return { turn: Math.min(chosen === undefined ? turn + 1 : turn, MAX_PUBLISHING_TURN), mayPublish }
   }
 }
 
