@@ -1,4 +1,4 @@
-/** Makes the fixtures of this release with a real peer: `npm run fixtures`. See test/compatibility/releases/README.md. */
+/** Makes the fixtures of this release with a real peer: `npm run task -- fixtures`. See test/README.md. */
 import { createPinsetMachine, OPERATION_VERSION } from '@pinset/consensus/internal'
 import { salvageBackup, VERSION } from '@pinset/peer'
 import { initDirectoryVersion, restoreBackup } from '@pinset/replica/internal'

@@ -1,6 +1,6 @@
 /**
- * Takes the pictures of the web page for README.md and the guide: `npm run screenshots`. It needs Chromium, and starts
- * three peers for a minute.
+ * Takes the pictures of the web page for README.md and the guide: `npm run task -- screenshots`. It needs Chromium, and
+ * starts three peers for a minute.
  *
  * Each picture must be smaller than 100 kB, because everybody who clones the repository gets it.
  */

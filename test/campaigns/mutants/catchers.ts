@@ -270,7 +270,7 @@ async function runSimulator(
 async function runModel(directory: string, { seeds, signal }: CatcherOptions): Promise<Verdict> {
   let verdict: Verdict | undefined
   const range = ['--seed', String(seeds.first), '--last-seed', String(seeds.last)]
-  const ended = await run(directory, ['scripts/model.ts', ...range, '--jobs', '1', '--no-shrink'], {
+  const ended = await run(directory, ['test/campaigns/commands/model.ts', ...range, '--jobs', '1', '--no-shrink'], {
     idleTimeoutMs: SUITE_MS,
     signal,
     onLine: (line) => {

@@ -1,6 +1,6 @@
 /**
  * For each mutant, a seed with which the model alone finds it. A change of `test/simulation/model/steps.ts` gives the
- * seeds other steps. Then `npm run mutants -- --model` searches again, and prints the new seeds.
+ * seeds other steps. Then `npm run campaign -- mutants --model` searches again, and prints the new seeds.
  */
 export const MODEL_SEEDS: Readonly<Record<string, number>> = {
   'content-names-pin-goes-around-the-settings': 2,

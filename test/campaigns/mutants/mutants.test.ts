@@ -1,4 +1,4 @@
-/** Checks that the mutants match the code. `npm run mutants` checks that the tests find them. */
+/** Checks that the mutants match the code. `npm run campaign -- mutants` checks that the tests find them. */
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 

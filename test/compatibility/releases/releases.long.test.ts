@@ -43,7 +43,7 @@ const KUBO_TABLE = 'kubos'
 
 describe('the fixtures', () => {
   it('include this release', () => {
-    expect(RELEASES, 'run `npm run fixtures`').toContain(VERSION)
+    expect(RELEASES, 'run `npm run task -- fixtures`').toContain(VERSION)
   })
 })
 

@@ -92,7 +92,7 @@ export function describeFailure(result: SeedResult): string {
     `Pins, the newest version first: ${pins.join(', ')}`,
     ...(disks === undefined ? [] : [`Disks: ${disks.join(', ')}`]),
     `Seed ${result.seed} fails after ${result.taken.length} steps (peers: ${result.peers}): ${failure}`,
-    `Repeat it with: npm run model -- ${result.isPool ? '--pools ' : ''}--seed ${result.seed} --steps 1`,
+    `Repeat it with: npm run campaign -- model ${result.isPool ? '--pools ' : ''}--seed ${result.seed} --steps 1`,
   ].join('\n')
 }
 

@@ -120,8 +120,8 @@ describe('tallyText', () => {
     tally.add(summaryOfError('raft', 7, 'broken'))
     const text = tallyText(tally, 1, { events: 300 })
     expect(text).toContain('1 failed\nraft, seed 7, after 0 inputs and faults: broken')
-    expect(text).toContain('replay: npm run simulate -- --world raft --seed 7 --events 300 --trace')
-    expect(text).toContain('shrink: npm run simulate -- --world raft --seed 7 --events 300 --shrink')
+    expect(text).toContain('replay: npm run campaign -- simulate --world raft --seed 7 --events 300 --trace')
+    expect(text).toContain('shrink: npm run campaign -- simulate --world raft --seed 7 --events 300 --shrink')
   })
 })
 
@@ -131,8 +131,10 @@ describe('parseCommandLine', () => {
     expect(request).toMatchObject({ single: true, first: 7, last: 7, events: 44, without: ['loss', 'pause'] })
     const { skip, without } = request as NonNullable<typeof request>
     const command = replayCommand('peers', 7, { events: 44, skip, without: new Set(without) })
-    expect(command).toBe('npm run simulate -- --world peers --seed 7 --events 44 --without loss,pause --skip 3-9,12-')
-    expect(parseCommandLine(command.split(' ').slice(4))).toMatchObject({ worlds: ['peers'], first: 7 })
+    expect(command).toBe(
+      'npm run campaign -- simulate --world peers --seed 7 --events 44 --without loss,pause --skip 3-9,12-',
+    )
+    expect(parseCommandLine(command.split(' ').slice(5))).toMatchObject({ worlds: ['peers'], first: 7 })
   })
 
   it('takes all worlds and a hundred seeds unless told otherwise, and no end with a time', () => {

@@ -50,7 +50,7 @@ export interface Run {
 export function replayCommand(world: WorldName, seed: number, options: RunOptions): string {
   const { events, lasting, skip, without } = options
   return [
-    `npm run simulate -- --world ${world} --seed ${seed}`,
+    `npm run campaign -- simulate --world ${world} --seed ${seed}`,
     ...(events === undefined ? [] : [`--events ${events}`]),
     ...(lasting === true ? ['--lasting'] : []),
     ...(without === undefined || without.size === 0 ? [] : [`--without ${[...without].join(',')}`]),

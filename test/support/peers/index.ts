@@ -1,4 +1,4 @@
-/** Real peers in the process of a test. See README.md. */
+/** Real peers in the process of a test. See test/README.md. */
 export { jsonLines, type Ran, runCommand, type RunOptions } from './command.ts'
 export { blocksToCar, cidOf, cidText, type Files, folderToCar } from './content.ts'
 export {

@@ -1,7 +1,7 @@
 /**
  * Puts one mistake after the other into the production code, and shows which test notices it.
  *
- * Start with `node -C pinset-source scripts/mutants.ts`. It changes copies, never the repository itself.
+ * Start with `npm run campaign -- mutants`. It changes copies, never the repository itself.
  */
 import { appendFile, writeFile } from 'node:fs/promises'
 import { parseArgs } from 'node:util'
@@ -14,14 +14,14 @@ import {
   type Catcher,
   type CatcherOptions,
   type Verdict,
-} from '../test/campaigns/mutants/catchers.ts'
-import { LastCatches } from '../test/campaigns/mutants/last-catches.ts'
-import { mutants } from '../test/campaigns/mutants/list.ts'
-import { MODEL_SEEDS } from '../test/campaigns/mutants/model-seeds.ts'
-import { packageOf, type Mutant } from '../test/campaigns/mutants/mutant.ts'
-import { GreenSeeds, selfCheck } from '../test/campaigns/mutants/self-check.ts'
-import { markdownTable, rowText, type Row } from '../test/campaigns/mutants/table.ts'
-import { WorkingCopy } from '../test/campaigns/mutants/working-copy.ts'
+} from '../mutants/catchers.ts'
+import { LastCatches } from '../mutants/last-catches.ts'
+import { mutants } from '../mutants/list.ts'
+import { MODEL_SEEDS } from '../mutants/model-seeds.ts'
+import { packageOf, type Mutant } from '../mutants/mutant.ts'
+import { GreenSeeds, selfCheck } from '../mutants/self-check.ts'
+import { markdownTable, rowText, type Row } from '../mutants/table.ts'
+import { WorkingCopy } from '../mutants/working-copy.ts'
 
 const usage = `mutants [--only ID,…] [--catcher NAME] [--every] [--out FILE] …
 
@@ -125,7 +125,7 @@ if (values.out !== undefined) {
   // Check now whether the file is writable, not after an hour.
   await appendFile(values.out, '').catch((error: unknown) => fail(`--out cannot be written: ${String(error)}`))
 }
-const root = new URL('..', import.meta.url).pathname
+const root = new URL('../../..', import.meta.url).pathname
 const green = new GreenSeeds()
 const lastCatches = new LastCatches(root)
 const copies: WorkingCopy[] = []

@@ -3,16 +3,16 @@
  * file may be lost, and no person may be needed. The same seed gives the same faults, but the peers' timing differs
  * from run to run. Needs root, Linux, e2fsprogs and strace.
  *
- * npm run campaign:power -- --seed 1 --cuts 50
- * npm run campaign:power -- --moment log-sync                            see MOMENTS
- * npm run campaign:power -- --program ../old/packages/cli/bin/pinset.js  another build
+ * npm run campaign -- power --seed 1 --cuts 50
+ * npm run campaign -- power --moment log-sync                            see MOMENTS
+ * npm run campaign -- power --program ../old/packages/cli/bin/pinset.js  another build
  */
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 
-import { runPowerCampaign } from '../test/campaigns/processes/power-campaign.ts'
-import { canCutPower } from '../test/campaigns/processes/power-faults.ts'
-import { MOMENTS, planOf } from '../test/campaigns/processes/power-plan.ts'
+import { runPowerCampaign } from '../processes/power-campaign.ts'
+import { canCutPower } from '../processes/power-faults.ts'
+import { MOMENTS, planOf } from '../processes/power-plan.ts'
 
 const { values } = parseArgs({
   options: {
@@ -40,6 +40,6 @@ try {
 } catch (error) {
   const flags = Object.entries(values).map(([name, value]) => `--${name} ${value}`)
   if (!signal.aborted) console.error(error)
-  print(`${signal.aborted ? 'interrupted' : 'failed'}; to repeat: npm run campaign:power -- ${flags.join(' ')}`)
+  print(`${signal.aborted ? 'interrupted' : 'failed'}; to repeat: npm run campaign -- power ${flags.join(' ')}`)
   process.exitCode = 1
 }

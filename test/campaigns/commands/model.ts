@@ -2,7 +2,7 @@
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
 
-import { describeFailure, findUntestedKinds, runCampaign } from '../test/simulation/model/campaign.ts'
+import { describeFailure, findUntestedKinds, runCampaign } from '../../simulation/model/campaign.ts'
 
 /** In a campaign of this length, each kind of step must succeed. */
 const STEPS_FOR_ALL_KINDS = 5_000

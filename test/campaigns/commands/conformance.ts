@@ -1,13 +1,13 @@
 /**
- * Runs two outside suites against a real peer: `npm run conformance -- --gateway-tests PROGRAM [--spec FILE]`.
+ * Runs two outside suites against a real peer: `npm run campaign -- conformance --gateway-tests PROGRAM [--spec FILE]`.
  * docs/DIVERGENCE.md explains the arguments and the expected failures.
  */
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 
+import { addFixtures, GROUPS, runGroup } from '../../compatibility/conformance/gateway.ts'
+import { PINNING_CHECKS, runPinningSuite } from '../../compatibility/conformance/pinning-service.ts'
 import { SpawnedCluster } from '../../support/processes/spawned-cluster.ts'
-import { addFixtures, GROUPS, runGroup } from './gateway.ts'
-import { PINNING_CHECKS, runPinningSuite } from './pinning-service.ts'
 
 const { values } = parseArgs({ options: { 'gateway-tests': { type: 'string' }, spec: { type: 'string' } } })
 if (values['gateway-tests'] === undefined) {

@@ -1,12 +1,10 @@
 /**
  * Runs the deterministic simulator with one seed, many seeds, or for some minutes. After a failure it prints the
  * command that repeats it.
- *
- * Start with `node -C pinset-source scripts/simulate.ts`, so that the packages' sources run without a build.
  */
-import { parseCommandLine, usage, UsageError } from '../test/simulation/simulator/command-line.ts'
-import { carryOutRequest } from '../test/simulation/simulator/command.ts'
-import { Interruption } from '../test/simulation/simulator/interruption.ts'
+import { parseCommandLine, usage, UsageError } from '../../simulation/simulator/command-line.ts'
+import { carryOutRequest } from '../../simulation/simulator/command.ts'
+import { Interruption } from '../../simulation/simulator/interruption.ts'
 
 const interruption = new Interruption({ now: () => performance.now(), endAtOnce: () => process.exit(130) })
 // End when the reader of the output has ended, as `head` does.

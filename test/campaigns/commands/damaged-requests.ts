@@ -1,5 +1,5 @@
-/** Sends many damaged requests to an API: `npm run damaged-requests -- [COUNT] [SEED]`. */
-import { sendMutated } from '../packages/api/test/mutated-requests.ts'
+/** Sends many damaged requests to an API: `npm run campaign -- damaged-requests [COUNT] [SEED]`. */
+import { sendMutated } from '../../../packages/api/test/mutated-requests.ts'
 
 const [count = 5000, seed = Date.now() % 1_000_000] = process.argv.slice(2).map(Number)
 const heapMb = (): number => {

@@ -3,11 +3,11 @@
  * killed, restarted and upgraded, leadership moves, and the secret is replaced. At the end, no acknowledged write may
  * be lost. The same seed gives the same steps.
  *
- * npm run campaign -- --steps 200 --seed 7
+ * npm run campaign -- processes --steps 200 --seed 7
  */
 import { parseArgs } from 'node:util'
 
-import { runCampaign } from '../test/campaigns/processes/campaign.ts'
+import { runCampaign } from '../processes/campaign.ts'
 
 const { values } = parseArgs({
   options: {

@@ -17,7 +17,7 @@ const usage = `scenarios [--rewrite] [NAME …]
 Exit code: 0 when every output equals its file, 1 when one differs, 2 when the arguments are wrong.
 `
 
-const root = fileURLToPath(new URL('..', import.meta.url))
+const root = fileURLToPath(new URL('../../..', import.meta.url))
 
 function fail(reason: string): never {
   process.stderr.write(`scenarios: ${reason}\n`)
@@ -38,14 +38,14 @@ function parse() {
 
 /** The names of the tests for the selected scenarios. */
 function titles(asked: readonly string[]): readonly string[] {
-  const paths = readdirSync(new URL('../test/simulation/scenarios', import.meta.url), {
+  const paths = readdirSync(new URL('../../simulation/scenarios', import.meta.url), {
     recursive: true,
     encoding: 'utf8',
   })
     .filter((path) => path.endsWith('.txt'))
     .map((path) => path.replaceAll('\\', '/').slice(0, -'.txt'.length))
   const found = asked.flatMap((name) => {
-    const part = name.replace(/^(\.\/)?test\/scenarios\//, '').replace(/\.txt$/, '')
+    const part = name.replace(/^(\.\/)?test\/simulation\/scenarios\//, '').replace(/\.txt$/, '')
     const matching = paths.filter((path) => path.includes(part))
     return matching.length > 0
       ? matching
@@ -63,7 +63,7 @@ const chosen = titles(positionals)
 const { status, signal } = spawnSync(
   process.execPath,
   [
-    fileURLToPath(new URL('../node_modules/vitest/vitest.mjs', import.meta.url)),
+    fileURLToPath(new URL('../../../node_modules/vitest/vitest.mjs', import.meta.url)),
     'run',
     '--project',
     'scenarios',

@@ -4,12 +4,12 @@
  * gives the same files and faults. With an even seed, the disks are small and unequal, and a folder needs shards.
  * With every third seed, one peer uses a Kubo, whose owner also pins, unpins and collects. Needs Linux.
  *
- * npm run campaign:content -- --seed 1 --seeds 20
- * npm run campaign:content -- --seed 7 --rounds 1 --no-scrub      must fail
+ * npm run campaign -- content --seed 1 --seeds 20
+ * npm run campaign -- content --seed 7 --rounds 1 --no-scrub  must fail
  */
 import { parseArgs } from 'node:util'
 
-import { runContentCampaign } from '../test/campaigns/processes/content-campaign.ts'
+import { runContentCampaign } from '../processes/content-campaign.ts'
 
 const { values } = parseArgs({
   allowNegative: true,
