@@ -1,97 +1,122 @@
 /**
- * How long three peers take to record a list of a million pins, and what that costs each of them. Then: how soon one of
- * them answers after a restart, and how soon a new peer has all pins. The pins are of content that nobody has.
+ * Three peers with a million pins. Each pin is a block of 36 bytes that only the first peer has.
  *
  * ```
  * npm run bench -- million
  * npm run bench -- million --pins 100000
- * npm run bench -- million --copies 1           each pin on one peer; then one of the peers is removed
- * npm run bench -- million --real               pins with content; see below
  * ```
  *
- * With `--real`, each pin is a block of 36 bytes that only the first peer has. Each step lasts until the copies are
- * verified: the import, a restart, and a fourth peer. Each step prints the CPU time, the memory and the disk space.
- *
- * It needs Linux. Without `--real`, it ends after 6 minutes at the latest. The peers, their IPFS nodes and this program
- * share the cores of this machine.
+ * The steps are the import, a restart, and a fourth peer. Each step lasts until the copies are verified, and prints the
+ * CPU time, the memory and the disk space. Needs Linux.
  */
+import { execFileSync } from 'node:child_process'
+import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 
-import { count } from './support/comparison.ts'
-import { cidOfNumber } from './support/pins.ts'
-import { measureRealPins } from './support/real-pins.ts'
-import { say, secondsSince, WatchedCluster, type WatchedPeer } from './support/watched-cluster.ts'
+import { ipfsNodeOf, PINSET, type SpawnedCluster, type SpawnedPeer } from '../test/support/processes/spawned-cluster.ts'
+import { count, figureText } from './support/comparison.ts'
+import { startCluster } from './support/content-systems.ts'
+import { storeBlocks } from './support/http-content.ts'
+import { writeList } from './support/pin-list.ts'
+import { untilPinned } from './support/pin-systems.ts'
+import { printTable, say, secondsSince, withCleanUp } from './support/script.ts'
+import { cpuSecondsOfProcess, machineMebibytes, mebibytesOf, runCommand, untilQuiet } from './support/usage.ts'
 
-const REMOVAL_MS = 20_000
-const PINS_IN_CHUNK = 1000
+const BLOCKS_IN_UPLOAD = 10_000
+const MAX_COPY_SECONDS = 4 * 3600
+const MAX_QUIET_SECONDS = 300
 
-const { values } = parseArgs({
-  options: {
-    pins: { type: 'string', default: '1000000' },
-    copies: { type: 'string', default: '-1' },
-    real: { type: 'boolean', default: false },
-  },
-})
-const pins = count('--pins', values.pins, 100_000_000)
-const copies = Number(values.copies)
+/** The bytes that a machine uses. The memory is without mapped files. */
+interface Footprint {
+  readonly memory: number
+  readonly disk: number
+}
 
-if (values.real && copies !== -1) throw new Error('--real keeps each pin on all peers; leave out --copies')
+const { values } = parseArgs({ options: { pins: { type: 'string', default: '1000000' } } })
+await measure(count('--pins', values.pins, 100_000_000))
 
-// No node has the content of absent pins, so the IPFS node should search for only one pin at a time.
-if (values.real) await measureRealPins(pins)
-else await WatchedCluster.run({ maxSeconds: 360, ipfs: { concurrentPins: 1 } }, measureAbsentPins)
+async function measure(pins: number): Promise<void> {
+  await withCleanUp(async (stack, directory) => {
+    const cluster = await startCluster(stack, PINSET)
+    const [first, third] = [cluster.peer(1), cluster.peer(3)]
+    await untilQuiet(cluster.peers.flatMap(processesOf), MAX_QUIET_SECONDS)
+    const empty = readFootprint(third)
 
-async function measureAbsentPins(
-  cluster: WatchedCluster,
-  [first, , third]: readonly [WatchedPeer, WatchedPeer, WatchedPeer],
-): Promise<void> {
-  const { signal } = cluster
-  const list = Array.from({ length: Math.ceil(pins / PINS_IN_CHUNK) }, (_, chunk) => chunkOf(chunk * PINS_IN_CHUNK))
+    const step = async (work: (beginMs: number) => Promise<void>): Promise<void> => {
+      const before = new Map(cluster.peers.flatMap(processesOf).map((pid) => [pid, cpuSecondsOfProcess(pid)]))
+      say('')
+      await work(performance.now())
+      await untilQuiet(cluster.peers.flatMap(processesOf), MAX_QUIET_SECONDS)
+      printMachines(cluster, pins, empty, before)
+    }
+
+    const list = join(directory, 'pins.ndjson')
+    await storeContent(first, pins, list)
+
+    await step(async (beginMs) => {
+      say(`pinset state import: ${(await runCommand(first, ['state', 'import', list])).text}`)
+      await untilPinned(cluster.peers, pins, MAX_COPY_SECONDS)
+      say(`${pins} pins are verified on three peers after ${secondsSince(beginMs)}`)
+    })
+
+    await step(async () => {
+      await third.stop()
+      const beginMs = performance.now()
+      await third.start()
+      say(`Restart of ${third.name}: ready after ${secondsSince(beginMs)}`)
+      await untilPinned([third], pins, MAX_COPY_SECONDS)
+      say(`It reports all copies after ${secondsSince(beginMs)}`)
+    })
+
+    say(`\npinset status: ${(await runCommand(third, ['status'])).text}`)
+
+    await step(async (beginMs) => {
+      await untilPinned([await cluster.add()], pins, MAX_COPY_SECONDS)
+      say(`A fourth peer has verified all copies after ${secondsSince(beginMs)}`)
+    })
+  })
+}
+
+/** Stores the blocks without pins, and writes the list of their CIDs. */
+async function storeContent(peer: SpawnedPeer, pins: number, list: string): Promise<void> {
   const beginMs = performance.now()
-  const factors = { replicationFactorMin: copies, replicationFactorMax: copies }
-  let revision = 0
-  for await (const progress of first.client.pinMany(list, factors, { signal })) ({ revision } = progress)
-  say(`\n${pins} pins recorded: ${secondsSince(beginMs)}\n`)
-  for (const peer of cluster.peers) await cluster.hasApplied(peer, revision)
-  say(`… and applied on every peer: ${secondsSince(beginMs)}\n`)
-  await cluster.print()
-  if (copies === -1) await restartAndJoin(cluster, first, third, revision)
-  else await remove(cluster, first, third)
-  await cluster.print()
+  const cids: string[] = []
+  while (cids.length < pins) cids.push(...(await storeBlocks(peer, Math.min(BLOCKS_IN_UPLOAD, pins - cids.length))))
+  say(`${peer.name} has stored ${pins} blocks: ${secondsSince(beginMs)}`)
+
+  await writeList(list, pins, (number) => cids[number] ?? '')
 }
 
-async function restartAndJoin(
-  cluster: WatchedCluster,
-  first: WatchedPeer,
-  third: WatchedPeer,
-  revision: number,
-): Promise<void> {
-  await cluster.stop(third)
-  const again = await cluster.start('peer-3')
-  say(`\nRestart of a peer: the API answers after ${secondsSince(again.beginMs)}\n`)
-  const newcomer = await cluster.add('peer-4', first)
-  await cluster.hasApplied(newcomer, revision)
-  say(`A new peer has all pins after ${secondsSince(newcomer.beginMs)}\n`)
+/**
+ * @param empty - a machine without pins. The bytes for each pin leave this part out.
+ * @param cpuBefore - the CPU seconds of each process before the step.
+ */
+function printMachines(
+  { peers }: SpawnedCluster,
+  pins: number,
+  empty: Footprint,
+  cpuBefore: ReadonlyMap<number, number>,
+): void {
+  const lines = peers.map((peer) => {
+    const pids = processesOf(peer)
+    const cpuSeconds = pids.map((pid) => cpuSecondsOfProcess(pid) - (cpuBefore.get(pid) ?? 0))
+    const used = readFootprint(peer)
+    const sizes = (part: keyof Footprint): number[] => [used[part] / 2 ** 20, (used[part] - empty[part]) / pins]
+    const figures = [...sizes('memory'), machineMebibytes(pids, 'VmHWM'), ...sizes('disk')]
+    return [peer.name, cpuSeconds.map(figureText).join(' + '), ...figures.map(figureText)]
+  })
+
+  printTable([
+    ['until quiet', 'CPU s, peer + node', 'memory, MiB', 'B/pin', 'peak with mapped files', 'disk, MiB', 'B/pin'],
+    ...lines,
+  ])
 }
 
-/** Begins to remove a peer, and looks for a while how fast its pins move to others. */
-async function remove({ signal }: WatchedCluster, first: WatchedPeer, leaving: WatchedPeer): Promise<void> {
-  const planMs = performance.now()
-  const plan = await first.client.rebalance({ dryRun: true, signal })
-  say(`\nA plan to rebalance (${plan.pins} pins would move): ${secondsSince(planMs)}\n`)
-  const { peerId } = await leaving.client.cluster({ signal })
-  const beginMs = performance.now()
-  let before = 0
-  for await (const { pins: left } of first.client.rmPeer(peerId, { signal })) {
-    if (before === 0) say(`Removal of a peer: ${left} pins to move, known after ${secondsSince(beginMs)}\n`)
-    before ||= left
-    if (performance.now() - beginMs < REMOVAL_MS) continue
-    say(`${before - left} pins have other holders after ${secondsSince(beginMs)}\n`)
-    return
-  }
+function readFootprint(peer: SpawnedPeer): Footprint {
+  const [disk] = execFileSync('du', ['-s', '--block-size=1', peer.directory], { encoding: 'utf8' }).split('\t')
+  return { memory: mebibytesOf(processesOf(peer), 'RssAnon') * 2 ** 20, disk: Number(disk) }
 }
 
-function chunkOf(first: number): Uint8Array {
-  const count = Math.min(PINS_IN_CHUNK, pins - first)
-  return Buffer.from(Array.from({ length: count }, (_, n) => `${cidOfNumber(first + n).toString()}\n`).join(''))
+function processesOf(peer: SpawnedPeer): readonly number[] {
+  return [peer.runFile.pid, ipfsNodeOf(peer)]
 }

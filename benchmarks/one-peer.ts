@@ -18,8 +18,8 @@ import { parseArgs } from 'node:util'
 import { PINSET, SpawnedCluster, until } from '../test/support/processes/spawned-cluster.ts'
 import { writeList } from './support/pin-list.ts'
 import { cidOfNumber } from './support/pins.ts'
+import { say, secondsSince } from './support/script.ts'
 import { cpuSecondsOf, memoryText, runCommand } from './support/usage.ts'
-import { say, secondsSince } from './support/watched-cluster.ts'
 
 const { values } = parseArgs({
   options: {
@@ -37,7 +37,7 @@ const list = join(cluster.directory, 'pins.ndjson')
 await writeList(list, pins)
 await run('state', 'import', list)
 rmSync(list)
-say(`  on disk: ${execFileSync('du', ['-sm', peer.directory], { encoding: 'utf8' }).split('\t')[0]} MiB\n`)
+say(`  on disk: ${execFileSync('du', ['-sm', peer.directory], { encoding: 'utf8' }).split('\t')[0]} MiB`)
 await run('status')
 await run('status', `photo-${pins - 1}.jpg`)
 await restart('stop')
@@ -54,8 +54,8 @@ async function run(...args: readonly string[]): Promise<void> {
     text: 'failed',
     lastNote: error.message.slice(0, 500),
   }))
-  say(`\npinset ${args.filter((word) => !word.includes('/')).join(' ')}: ${text}\n`)
-  if (lastNote !== '') say(`  ${lastNote}\n`)
+  say(`\npinset ${args.filter((word) => !word.includes('/')).join(' ')}: ${text}`)
+  if (lastNote !== '') say(`  ${lastNote}`)
   printPeer(before)
 }
 
@@ -64,18 +64,18 @@ async function restart(end: 'stop' | 'kill'): Promise<void> {
   await peer[end]()
   const beginMs = performance.now()
   await peer.start()
-  say(`\nStart after a ${end}: ready after ${secondsSince(beginMs)}\n`)
+  say(`\nStart after a ${end}: ready after ${secondsSince(beginMs)}`)
   await peer.must('pin', 'add', cid, '--no-status')
-  say(`  a new pin is recorded after ${secondsSince(beginMs)}\n`)
+  say(`  a new pin is recorded after ${secondsSince(beginMs)}`)
   if (end === 'stop') return printPeer([0, 0])
   // Garbage collection waits for the comparison of the whole pinset with the IPFS node.
   const isCompared = async (): Promise<boolean> => (await peer.cli('ipfs', 'gc')).code === 0
   await until('the pinset is compared', isCompared, { timeoutMs: 7_200_000, pauseMs: 1000 })
-  say(`  garbage collection has run after ${secondsSince(beginMs)}\n`)
+  say(`  garbage collection has run after ${secondsSince(beginMs)}`)
   printPeer([0, 0])
 }
 
 function printPeer(before: readonly number[]): void {
   const used = cpuSecondsOf(peer).map((now, part) => (now - (before[part] ?? 0)).toFixed(1))
-  say(`  ${used.join(' + ')} CPU s; ${memoryText(peer)}\n`)
+  say(`  ${used.join(' + ')} CPU s; ${memoryText(peer)}`)
 }

@@ -52,6 +52,6 @@ export function runCallers<Request>(
 }
 
 /** The value at a position of a sorted list. 0.5 is the median. */
-export function at(sorted: readonly number[], place: number): number {
+function at(sorted: readonly number[], place: number): number {
   return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * place))] ?? Number.NaN
 }

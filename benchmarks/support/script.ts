@@ -51,3 +51,7 @@ export function printTable(lines: readonly (readonly string[])[]): void {
 export function say(line: string): void {
   process.stdout.write(`${line}\n`)
 }
+
+export function secondsSince(beginMs: number): string {
+  return `${((performance.now() - beginMs) / 1000).toFixed(1)} s`
+}
