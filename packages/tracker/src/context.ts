@@ -1,4 +1,4 @@
-/** The components and settings of the pin tracker. All its parts share them. */
+/** The components and settings of the pin tracker. Each of its parts picks the ones that it needs. */
 import type { AbortOptions, Consensus, IpfsConnector, Logger, Pin, PinRecord, Rpc } from '@pinset/interface'
 import type { IpfsConnections, IpfsWatch, MemberReports, WritePace } from '@pinset/members'
 import type { CID } from 'multiformats/cid'
@@ -21,17 +21,19 @@ export interface CopyReports {
   reportUploads(records: readonly PinRecord[], signal: AbortSignal): Promise<void>
 }
 
+type FindRemovedSizes = (cids: readonly CID[], options: AbortOptions) => Promise<readonly (number | undefined)[]>
+
 export interface PinTrackerComponents {
   readonly consensus: Consensus
   readonly ipfs: IpfsConnector
   /** Called before each batch of changes, so that the node learns at the same time which of them are public. */
-  readonly onBatch?: () => void
+  readonly onBatch?: (() => void) | undefined
   readonly watch: IpfsWatch
-  readonly ipfsConnections?: Pick<IpfsConnections, 'own'>
+  readonly ipfsConnections?: Pick<IpfsConnections, 'own'> | undefined
   /** Without the reports, the tracker asks the members about every pin. */
-  readonly reports?: Pick<MemberReports, 'current'>
+  readonly reports?: Pick<MemberReports, 'current'> | undefined
   /** See `findRemovedSizes`. Without it, no content counts as removed. */
-  readonly findRemovedSizes?: (cids: readonly CID[], options: AbortOptions) => Promise<readonly (number | undefined)[]>
+  readonly findRemovedSizes?: FindRemovedSizes | undefined
   readonly reporter: CopyReports
   readonly rpc: Pick<Rpc, 'call' | 'handle'>
   readonly logger: Logger

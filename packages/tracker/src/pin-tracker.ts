@@ -89,34 +89,85 @@ export class PinTracker implements Startable {
       },
     })
 
-    const context = {
-      ...components,
+    const { consensus, findRemovedSizes, ipfs, ipfsConnections, logger, onBatch, reporter, reports, rpc, watch } =
+      components
+    const { pace } = this
+    const stopping = this.#stopped.signal
+
+    const jobs = new Jobs({ changed, consensus, logger, reporter, settings, store, watch })
+    const quotas = new QuotaGuard({ consensus, ipfs, logger, settings, stopping, store })
+    const attempts = new Attempts({ changed, consensus, ipfs, jobs, quotas, rpc, settings, store, wake, watch })
+    const locator = new ContentLocator({ attempts, consensus, ipfs, jobs, quotas, reports, rpc, settings, store, watch })
+    const writer = new NodeWriter({
+      consensus,
+      ipfs,
+      jobs,
+      logger,
+      onBatch,
+      pace,
+      quotas,
+      settings,
+      locator,
+      store,
+      wake,
+      watch,
+    })
+    const cursor: Cursor = new Cursor({
+      consensus,
+      ipfs,
+      jobs,
+      logger,
+      pace,
+      reporter,
       settings,
       store,
-      changed,
-      pace: this.pace,
       wake,
-      stopping: this.#stopped.signal,
-    }
-    const base = { ...context, jobs: new Jobs(context), quotas: new QuotaGuard(context) }
-    const attempts = new Attempts(base)
-    const locator = new ContentLocator({ ...base, attempts })
-    const writer = new NodeWriter({ ...base, locator })
-    const cursor: Cursor = new Cursor({
-      ...base,
+      watch,
       isUploaded: (cid) => this.uploads.has(cid),
       onChanges: (count) => writer.expect(count),
       onPrivate: (cid) => attempts.restartAsPrivate(cid),
       onReset: () => reconciler.expectSurplus(),
     })
-    const verifier = new Verifier({ ...base, cursor })
-    const reconciler: Reconciler = new Reconciler({ ...base, cursor, verifier })
-    this.#parts = { ...base, attempts, locator, writer, cursor, verifier, reconciler, ownReports: new Reports(base) }
+    const verifier = new Verifier({ changed, consensus, cursor, ipfs, jobs, logger, stopping, store })
+    const reconciler: Reconciler = new Reconciler({
+      consensus,
+      cursor,
+      ipfs,
+      jobs,
+      logger,
+      stopping,
+      store,
+      verifier,
+      wake,
+      watch,
+    })
+    const ownReports = new Reports({ jobs, logger, reporter, settings })
+    this.uploads = new Uploads({ consensus, cursor, jobs, logger, pace, stopping, store })
+
+    this.#parts = {
+      attempts,
+      changed,
+      consensus,
+      cursor,
+      findRemovedSizes,
+      ipfs,
+      ipfsConnections,
+      jobs,
+      logger,
+      ownReports,
+      quotas,
+      reconciler,
+      rpc,
+      settings,
+      locator,
+      store,
+      verifier,
+      watch,
+      writer,
+    }
     this.#steps = createSteps(this.#parts)
     this.#marker = new NodeMarker(settings.directory)
-    this.uploads = new Uploads(this.#parts)
 
-    const { ipfs, logger } = components
     const { ownCollections } = ipfs
     this.#collectionGuard = new Worker({ task: 'prepare a garbage collection', logger }, async (round) => {
       if (ownCollections === undefined) return Infinity

@@ -18,6 +18,7 @@ import { Listeners } from '@pinset/resources'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
+import type { TrackerContext } from '../context.ts'
 import {
   ATTEMPT_STEPS,
   type AttemptStep,
@@ -30,9 +31,17 @@ import {
 import type { CopyEvent } from '../machine/transitions.ts'
 import { type Attempt, nothingCame } from '../pin-info.ts'
 import { rowKey } from '../store/copy-table.ts'
-import { completed, type Job, type JobContext, toFailure } from './jobs.ts'
-import type { Fetch } from './quota-guard.ts'
+import { completed, type Job, type Jobs, toFailure } from './jobs.ts'
+import type { Fetch, QuotaGuard } from './quota-guard.ts'
 import { waitForUnpins } from './wanted-roots.ts'
+
+interface AttemptsContext extends Pick<
+  TrackerContext,
+  'changed' | 'consensus' | 'ipfs' | 'rpc' | 'settings' | 'store' | 'wake' | 'watch'
+> {
+  readonly jobs: Jobs
+  readonly quotas: QuotaGuard
+}
 
 interface Running extends Attempt {
   readonly row: Row
@@ -68,7 +77,7 @@ const PAUSED = new Error('the attempts are paused')
 export class Attempts {
   /** See `PinTracker.onNoSpace`. */
   readonly noSpaceListeners = new Listeners<[Job['pin']]>()
-  readonly #context: JobContext
+  readonly #context: AttemptsContext
   readonly #running = new Map<string, Running>()
   /** The keys of the rows of `ignoreDeclaredSize`. */
   readonly #ignoringDeclaredSize = new Set<string>()
@@ -76,7 +85,7 @@ export class Attempts {
   readonly #deliveredMs = new LRUCache<number, number>({ max: 4096 })
   #pauses = 0
 
-  constructor(context: JobContext) {
+  constructor(context: AttemptsContext) {
     this.#context = context
   }
 

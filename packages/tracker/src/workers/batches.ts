@@ -8,10 +8,18 @@ import type { AppliedBatch, ApplyOptions, CompleteCopy, PinToMake } from '@pinse
 import { pinStored, sumBy } from '@pinset/model'
 import { setImmediate } from 'node:timers/promises'
 
+import type { TrackerContext } from '../context.ts'
 import { type BatchSource, desiredOf, type Row, sourceOf } from '../machine/copy-row.ts'
 import type { CopyEvent } from '../machine/transitions.ts'
+import { BATCH_ROWS, completed, type Job, type Jobs, MISS, type Results } from './jobs.ts'
+import type { QuotaGuard } from './quota-guard.ts'
 import type { ContentLocator } from './content-locator.ts'
-import { BATCH_ROWS, completed, type Job, type JobContext, MISS, type Results } from './jobs.ts'
+
+interface BatchContext extends Pick<TrackerContext, 'ipfs' | 'logger' | 'settings' | 'store' | 'wake' | 'watch'> {
+  readonly jobs: Jobs
+  readonly quotas: QuotaGuard
+  readonly locator: ContentLocator
+}
 
 /** A batch that is ready for `IpfsCopies.apply`. */
 interface Download {
@@ -27,8 +35,6 @@ interface Running {
   readonly cut: AbortController
   reportedBytes: number
 }
-
-type BatchContext = JobContext & { readonly locator: ContentLocator }
 
 const ALONE: CopyEvent = { kind: 'failed', reason: 'batch' }
 

@@ -13,16 +13,25 @@ import { askStat, SMALL_PIN_BYTES } from '@pinset/members'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
-import { type Failure, hadCopy, NO_TIMER_MS, type FetchSource } from '../machine/copy-row.ts'
+import type { TrackerContext } from '../context.ts'
+import { type Failure, hadCopy, NO_TIMER_MS, type Source } from '../machine/copy-row.ts'
 import type { CopyEvent } from '../machine/transitions.ts'
 import { nothingCame } from '../pin-info.ts'
 import type { RowEvent } from '../store/copy-store.ts'
 import type { StoredRow } from '../store/copy-table.ts'
 import type { Attempts } from './attempts.ts'
 import { needsGateway, postponeForFirstHolder } from './first-holder.ts'
-import { BATCH_ROWS, type Job, type JobContext, MISS, type Results } from './jobs.ts'
+import { BATCH_ROWS, type Job, type Jobs, MISS, type Results } from './jobs.ts'
+import type { QuotaGuard } from './quota-guard.ts'
 
-type LocatorContext = JobContext & { readonly attempts: Attempts }
+interface LocatorContext extends Pick<
+  TrackerContext,
+  'consensus' | 'ipfs' | 'reports' | 'rpc' | 'settings' | 'store' | 'watch'
+> {
+  readonly jobs: Jobs
+  readonly quotas: QuotaGuard
+  readonly attempts: Attempts
+}
 
 /** Somebody has the first block. Without `member`, it is an origin, or this peer has a part. */
 interface FoundContent {

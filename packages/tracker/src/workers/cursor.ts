@@ -10,16 +10,16 @@ import { allocationsOf, cidKey, isShard, shardsOf } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
+import type { TrackerContext } from '../context.ts'
 import { desiredOf, isComplete, type KnownCopy, NO_COPY } from '../machine/copy-row.ts'
 import type { CopyEvent } from '../machine/transitions.ts'
-import { askForCopies, BATCH_ROWS, type JobContext } from './jobs.ts'
+import { askForCopies, BATCH_ROWS, type Jobs } from './jobs.ts'
 
-/** For the parts that read the rows of all pins. */
-export interface RowContext extends JobContext {
-  readonly cursor: Cursor
-}
-
-interface CursorContext extends JobContext {
+interface CursorContext extends Pick<
+  TrackerContext,
+  'consensus' | 'ipfs' | 'logger' | 'pace' | 'reporter' | 'settings' | 'store' | 'wake' | 'watch'
+> {
+  readonly jobs: Jobs
   /** Whether this CID is the root of an upload to this peer. */
   readonly isUploaded: (cid: CID) => boolean
   /** Called with the number of changes that the store has received. */

@@ -10,9 +10,14 @@ import { askStatus } from '@pinset/members'
 import { isAllocatedTo } from '@pinset/model'
 import { parseGateway } from '@pinset/sources'
 
+import type { TrackerContext } from '../context.ts'
 import type { Row } from '../machine/copy-row.ts'
 import type { CopyEvent } from '../machine/transitions.ts'
-import { type Job, type JobContext, postponed } from './jobs.ts'
+import { type Job, type Jobs, postponed } from './jobs.ts'
+
+interface FirstHolderContext extends Pick<TrackerContext, 'consensus' | 'rpc' | 'settings'> {
+  readonly jobs: Jobs
+}
 
 /** The pause between two questions about a pin. It grows with the wait, so a long list causes few questions. */
 const PAUSE = { shareOfWait: 1 / 4, minMs: 250, maxMs: 120_000 }
@@ -25,7 +30,7 @@ export function needsGateway(pin: Pin): boolean {
 
 /** The results for the jobs whose pins another holder fetches. */
 export async function postponeForFirstHolder(
-  context: JobContext,
+  context: FirstHolderContext,
   batch: readonly Job[],
   signal: AbortSignal,
 ): Promise<ReadonlyMap<Job, CopyEvent>> {
@@ -33,7 +38,11 @@ export async function postponeForFirstHolder(
   return new Map(Array.from(waiting, (job) => [job, postponed(choosePauseMs(job.row))]))
 }
 
-async function findWaiting(context: JobContext, batch: readonly Job[], signal: AbortSignal): Promise<ReadonlySet<Job>> {
+async function findWaiting(
+  context: FirstHolderContext,
+  batch: readonly Job[],
+  signal: AbortSignal,
+): Promise<ReadonlySet<Job>> {
   const { consensus, jobs, rpc, settings } = context
   const candidates = batch.filter(({ pin }) => needsGateway(pin))
   if (candidates.length === 0) return new Set()

@@ -8,10 +8,15 @@ import { IpfsError } from '@pinset/interface'
 import { verifyCopies } from '@pinset/members'
 import { pinStored } from '@pinset/model'
 
+import type { TrackerContext } from '../context.ts'
 import { hadCopy, isKeptWhole } from '../machine/copy-row.ts'
 import type { CopyEvent } from '../machine/transitions.ts'
-import { type Job, type JobContext, type Results, toFailure } from './jobs.ts'
+import { type Job, type Jobs, type Results, toFailure } from './jobs.ts'
 import { unpin } from './node-writer.ts'
+
+interface HandOverContext extends Pick<TrackerContext, 'consensus' | 'ipfs' | 'logger' | 'rpc' | 'watch'> {
+  readonly jobs: Jobs
+}
 
 /** What the node has of a pin. A Kubo may have a whole pin that this peer has never checked. */
 type CopyState = 'verified' | 'unchecked' | 'incomplete'
@@ -26,7 +31,7 @@ const INCOMPLETE: CopyEvent = {
 }
 
 /** Runs one batch of the step `hand-over`. */
-export async function handOver(context: JobContext, signal: AbortSignal): Promise<void> {
+export async function handOver(context: HandOverContext, signal: AbortSignal): Promise<void> {
   const { jobs, logger } = context
   const batch = await jobs.take('hand-over', signal)
   await jobs.run(batch, signal, () =>
@@ -39,7 +44,7 @@ export async function handOver(context: JobContext, signal: AbortSignal): Promis
   )
 }
 
-async function decide(context: JobContext, batch: readonly Job[], signal: AbortSignal): Promise<Results> {
+async function decide(context: HandOverContext, batch: readonly Job[], signal: AbortSignal): Promise<Results> {
   const { consensus, watch } = context
   const stored = await keepStored(context, batch, signal)
   const dependencies = [...stored].map(([{ pin, row }, copy]) => ({
@@ -84,7 +89,7 @@ async function decide(context: JobContext, batch: readonly Job[], signal: AbortS
  * @returns the jobs for which the node has a pin of this cluster.
  */
 async function keepStored(
-  { ipfs }: JobContext,
+  { ipfs }: HandOverContext,
   batch: readonly Job[],
   signal: AbortSignal,
 ): Promise<ReadonlyMap<Job, CopyState>> {

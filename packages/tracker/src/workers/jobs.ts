@@ -18,7 +18,11 @@ import type { TrackerContext } from '../context.ts'
 import { type Desired, desiredOf, type Failure, type Row, statusOf, type Step } from '../machine/copy-row.ts'
 import type { Changed, CopyEvent, Wanted } from '../machine/transitions.ts'
 import type { Task } from '../store/copy-store.ts'
-import type { QuotaGuard } from './quota-guard.ts'
+
+type JobsContext = Pick<
+  TrackerContext,
+  'changed' | 'consensus' | 'logger' | 'reporter' | 'settings' | 'store' | 'watch'
+>
 
 export interface Job {
   readonly task: Task
@@ -29,12 +33,6 @@ export interface Job {
 
 /** One result for each job, in order. Undefined: its row stays due. */
 export type Results = readonly (CopyEvent | undefined)[]
-
-/** What every step needs. */
-export interface JobContext extends TrackerContext {
-  readonly jobs: Jobs
-  readonly quotas: QuotaGuard
-}
 
 /** The limit for the rows of one step. */
 export const BATCH_ROWS = 512
@@ -54,12 +52,12 @@ export class Jobs {
    * An old pinset lacks pins. So nothing is removed from the IPFS node before this peer has caught up with the cluster.
    */
   hasCaughtUp = false
-  readonly #context: TrackerContext
+  readonly #context: JobsContext
   #peerId: PeerId | undefined
   /** How many pins have failed in this hour, and how many a Kubo has kept. */
   #named = { hour: 0, failed: 0, kept: 0 }
 
-  constructor(context: TrackerContext) {
+  constructor(context: JobsContext) {
     this.#context = context
   }
 
@@ -228,7 +226,7 @@ export function toFailure(error: unknown, code: PinErrorCode = 'ERR_IPFS'): Fail
 
 /** What the node knows about these pins. Empty if it does not respond in time. */
 export async function askForCopies(
-  { ipfs, watch }: JobContext,
+  { ipfs, watch }: Pick<TrackerContext, 'ipfs' | 'watch'>,
   pins: readonly Pin[],
 ): Promise<ReadonlyMap<Pin, IpfsCopy>> {
   if (pins.length === 0 || (await watch.health()).error !== NO_ERROR) return new Map()

@@ -7,14 +7,27 @@ import { unpinAll } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
+import type { TrackerContext } from '../context.ts'
 import type { CopyEvent } from '../machine/transitions.ts'
 import type { Task } from '../store/copy-store.ts'
 import { Batches } from './batches.ts'
+import { BATCH_ROWS, completed, type Job, type Jobs, MISS, postponed, type Results, toFailure } from './jobs.ts'
+import type { QuotaGuard } from './quota-guard.ts'
 import type { ContentLocator } from './content-locator.ts'
-import { BATCH_ROWS, completed, type Job, type JobContext, MISS, postponed, type Results, toFailure } from './jobs.ts'
 import { waitForUnpins } from './wanted-roots.ts'
 
-type WriterContext = JobContext & { readonly locator: ContentLocator }
+interface WriterContext extends Pick<
+  TrackerContext,
+  'consensus' | 'ipfs' | 'logger' | 'onBatch' | 'pace' | 'settings' | 'store' | 'wake' | 'watch'
+> {
+  readonly jobs: Jobs
+  readonly quotas: QuotaGuard
+  readonly locator: ContentLocator
+}
+
+interface UnpinContext extends Pick<TrackerContext, 'consensus' | 'ipfs' | 'logger'> {
+  readonly jobs: Jobs
+}
 
 const WEAKEN_AGAIN_MS = 1_000
 /** An unpin that waits for pins pauses for this share of its age, within these limits. */
@@ -197,7 +210,7 @@ function pauseUnpin(ageMs: number): CopyEvent {
 
 /** Removes these pins from the node. */
 export async function unpin(
-  { consensus, ipfs, jobs, logger }: JobContext,
+  { consensus, ipfs, jobs, logger }: UnpinContext,
   cids: readonly CID[],
   signal: AbortSignal,
 ): Promise<Results> {

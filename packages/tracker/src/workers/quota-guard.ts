@@ -22,6 +22,8 @@ import pLimit from 'p-limit'
 
 import type { TrackerContext } from '../context.ts'
 
+type QuotaContext = Pick<TrackerContext, 'consensus' | 'ipfs' | 'logger' | 'settings' | 'stopping' | 'store'>
+
 /** Fetches a pin, and calls `onBytes` with the bytes that have arrived so far. */
 export type Fetch = (signal: AbortSignal, onBytes: (bytes: number) => void) => Promise<CompleteCopy>
 
@@ -56,7 +58,7 @@ const MIN_PRUNED = 256
 const MAX_EXEMPT = 3
 
 export class QuotaGuard {
-  readonly #context: TrackerContext
+  readonly #context: QuotaContext
   readonly #charges = new Map<string, Charge>()
   readonly #stopped = new Map<string, CID>()
   /** One decision runs at a time, so two pins cannot take the same free bytes. */
@@ -66,7 +68,7 @@ export class QuotaGuard {
   #lastReadMs = -Infinity
   #pruneAt = MIN_PRUNED
 
-  constructor(context: TrackerContext) {
+  constructor(context: QuotaContext) {
     this.#context = context
   }
 

@@ -24,11 +24,20 @@ import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import { once } from 'node:events'
 
+import type { TrackerContext } from '../context.ts'
 import { desiredOf, hadCopy, isComplete, NO_COPY } from '../machine/copy-row.ts'
-import type { RowContext } from './cursor.ts'
+import type { Cursor } from './cursor.ts'
+import type { Jobs } from './jobs.ts'
 import type { Verifier } from './verifier.ts'
 
-type ReconcilerContext = RowContext & { readonly verifier: Verifier }
+interface ReconcilerContext extends Pick<
+  TrackerContext,
+  'consensus' | 'ipfs' | 'logger' | 'stopping' | 'store' | 'wake' | 'watch'
+> {
+  readonly jobs: Jobs
+  readonly cursor: Cursor
+  readonly verifier: Verifier
+}
 
 /** How far the comparison with one instance of the node has come. */
 interface NodeState {

@@ -6,8 +6,13 @@ import { splitList } from '@pinset/model'
 import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
 
+import type { TrackerContext } from '../context.ts'
 import type { Row } from '../machine/copy-row.ts'
-import { BATCH_ROWS, type Job, type JobContext, postponed, type Results } from './jobs.ts'
+import { BATCH_ROWS, type Job, type Jobs, postponed, type Results } from './jobs.ts'
+
+interface ReportsContext extends Pick<TrackerContext, 'logger' | 'reporter' | 'settings'> {
+  readonly jobs: Jobs
+}
 
 /** A Kubo may read all blocks to measure a pin. So larger copies are reported one by one, beside the others. */
 const LARGE_BYTES = 100e6
@@ -22,12 +27,12 @@ const CHANGED = new Error('the pin has changed')
 export class Reports {
   /** The last round had many reports, so the next round need not wait for more. */
   wasBusy = false
-  readonly #context: JobContext
+  readonly #context: ReportsContext
   readonly #inTurn = pLimit(1)
   /** When a late report of another holder last came, in Unix milliseconds. */
   #lateReportMs = -Infinity
 
-  constructor(context: JobContext) {
+  constructor(context: ReportsContext) {
     this.#context = context
   }
 

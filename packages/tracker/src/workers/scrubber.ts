@@ -8,12 +8,13 @@ import { NO_ERROR, type Pin, type PinRecord, type VerifyOptions } from '@pinset/
 import { parseCid } from '@pinset/model'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import type { ScrubSettings } from '../context.ts'
-import type { RowContext } from './cursor.ts'
+import type { ScrubSettings, TrackerContext } from '../context.ts'
+import type { Cursor } from './cursor.ts'
 import type { Reconciler } from './reconciler.ts'
 import type { Verifier } from './verifier.ts'
 
-interface ScrubContext extends RowContext {
+interface ScrubContext extends Pick<TrackerContext, 'consensus' | 'ipfs' | 'logger' | 'store' | 'watch'> {
+  readonly cursor: Cursor
   readonly verifier: Verifier
   readonly reconciler: Reconciler
 }

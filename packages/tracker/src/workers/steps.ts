@@ -2,18 +2,35 @@
 import type { Startable } from '@pinset/interface'
 import { Worker, type WorkerInit } from '@pinset/resources'
 
+import type { TrackerContext } from '../context.ts'
 import type { Step } from '../machine/copy-row.ts'
 import type { Attempts } from './attempts.ts'
-import type { ContentLocator } from './content-locator.ts'
-import type { RowContext } from './cursor.ts'
+import type { Cursor } from './cursor.ts'
 import { handOver } from './hand-over.ts'
+import type { Jobs } from './jobs.ts'
 import type { NodeWriter } from './node-writer.ts'
+import type { QuotaGuard } from './quota-guard.ts'
 import type { Reconciler } from './reconciler.ts'
 import type { Reports } from './reports.ts'
 import { scrubIfDue } from './scrubber.ts'
 import type { Verifier } from './verifier.ts'
 
-export interface TrackerParts extends RowContext {
+export interface TrackerParts extends Pick<
+  TrackerContext,
+  | 'changed'
+  | 'consensus'
+  | 'findRemovedSizes'
+  | 'ipfs'
+  | 'ipfsConnections'
+  | 'logger'
+  | 'rpc'
+  | 'settings'
+  | 'store'
+  | 'watch'
+> {
+  readonly jobs: Jobs
+  readonly quotas: QuotaGuard
+  readonly cursor: Cursor
   readonly writer: NodeWriter
   readonly locator: ContentLocator
   readonly attempts: Attempts

@@ -10,9 +10,16 @@ import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import { raceSignal } from 'race-signal'
 
+import type { TrackerContext } from '../context.ts'
 import { isComplete, isKeptWhole, type KnownCopy } from '../machine/copy-row.ts'
 import type { RowEvent } from '../store/copy-store.ts'
-import type { RowContext } from './cursor.ts'
+import type { Cursor } from './cursor.ts'
+import type { Jobs } from './jobs.ts'
+
+interface UploadsContext extends Pick<TrackerContext, 'consensus' | 'logger' | 'pace' | 'stopping' | 'store'> {
+  readonly jobs: Jobs
+  readonly cursor: Cursor
+}
 
 /** A lease whose request has ended. */
 interface Ended {
@@ -27,7 +34,7 @@ interface Ended {
 const SHARE = 0.25
 
 export class Uploads {
-  readonly #context: RowContext
+  readonly #context: UploadsContext
   readonly #worker: Worker
   /** The number of leases that have a root, by its key. */
   readonly #roots = new Map<string, number>()
@@ -39,7 +46,7 @@ export class Uploads {
   /** Resolved at the end of the next round that begins, or at the stop. */
   #nextLook = Promise.withResolvers<void>()
 
-  constructor(context: RowContext) {
+  constructor(context: UploadsContext) {
     this.#context = context
     const { logger, pace } = context
     const minPauseMs = (): number => {

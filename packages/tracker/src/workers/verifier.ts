@@ -22,9 +22,19 @@ import type { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'
 import pLimit from 'p-limit'
 
+import type { TrackerContext } from '../context.ts'
 import { desiredOf, hadCopy, isKeptWhole } from '../machine/copy-row.ts'
 import type { RowEvent } from '../store/copy-store.ts'
-import type { RowContext } from './cursor.ts'
+import type { Cursor } from './cursor.ts'
+import type { Jobs } from './jobs.ts'
+
+interface VerifierContext extends Pick<
+  TrackerContext,
+  'changed' | 'consensus' | 'ipfs' | 'logger' | 'stopping' | 'store'
+> {
+  readonly jobs: Jobs
+  readonly cursor: Cursor
+}
 
 /** The sum of the checks on one peer. `missing` counts the pins that the node has lost. */
 export type PeerContentCheck = IpfsVerification & { readonly missing: number }
@@ -49,7 +59,7 @@ const MAX_CHECKS = 10_000
 const LOG_PAUSE_MS = 60_000
 
 export class Verifier {
-  readonly #context: RowContext
+  readonly #context: VerifierContext
   readonly #limit = pLimit(CONCURRENT_CHECKS)
   readonly #background = new Map<string, Promise<unknown>>()
   /** The checks that have passed, by `checkKey`. They do not expire, because the others of a release may take days. */
@@ -59,7 +69,7 @@ export class Verifier {
   /** For the log: `#checkedBytes` when the present run of checks began, and the time of the last line. */
   #run = { startBytes: 0, loggedMs: 0 }
 
-  constructor(context: RowContext) {
+  constructor(context: VerifierContext) {
     this.#context = context
   }
 

@@ -25,10 +25,26 @@ import { bothVersionsOf, cidKey, pinStored, splitList } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
 
+import type { TrackerContext } from '../context.ts'
 import { desiredOf } from '../machine/copy-row.ts'
-import type { RowContext } from './cursor.ts'
-import { BATCH_ROWS, type JobContext } from './jobs.ts'
-import type { AdmittedParts } from './quota-guard.ts'
+import { BATCH_ROWS, type Jobs } from './jobs.ts'
+import type { AdmittedParts, QuotaGuard } from './quota-guard.ts'
+
+interface RootsContext extends Pick<
+  TrackerContext,
+  'consensus' | 'findRemovedSizes' | 'ipfs' | 'rpc' | 'settings' | 'store'
+> {
+  readonly jobs: Jobs
+  readonly quotas: QuotaGuard
+}
+
+interface UnpinWaitContext extends Pick<TrackerContext, 'store' | 'watch'> {
+  readonly jobs: Jobs
+}
+
+interface PinWaitingContext extends Pick<TrackerContext, 'consensus' | 'ipfs' | 'store'> {
+  readonly quotas: QuotaGuard
+}
 
 /** A peer that cannot catch up must still be able to free its disk. */
 const CATCH_UP_MS = 5_000
@@ -40,7 +56,7 @@ const UNPINS_WAIT_MS = 3_000
 const UNPINS_LOOK_MS = 20
 
 export class PinsetRoots implements WantedRoots {
-  readonly #context: RowContext
+  readonly #context: RootsContext
   readonly #signal: AbortSignal
   /** A collection has many steps, and waits only once for a peer that does not respond. */
   readonly #silent = new Set<PeerId>()
@@ -48,7 +64,7 @@ export class PinsetRoots implements WantedRoots {
   readonly #admittedParts: AdmittedParts = new Map()
   #nextCatchUpMs = 0
 
-  constructor(context: RowContext, signal: AbortSignal) {
+  constructor(context: RootsContext, signal: AbortSignal) {
     this.#context = context
     this.#signal = signal
   }
@@ -188,7 +204,7 @@ export class PinsetRoots implements WantedRoots {
  * Waits briefly for the queued unpins. Call this before a garbage collection, so that it treats their blocks as removed
  * content.
  */
-export async function waitForUnpins({ jobs, store, watch }: JobContext, signal: AbortSignal): Promise<void> {
+export async function waitForUnpins({ jobs, store, watch }: UnpinWaitContext, signal: AbortSignal): Promise<void> {
   const timeout = AbortSignal.timeout(UNPINS_WAIT_MS)
   const canUnpin = (): boolean => jobs.hasCaughtUp && watch.error === null && store.failure === null
 
@@ -202,7 +218,10 @@ export async function waitForUnpins({ jobs, store, watch }: JobContext, signal: 
  * garbage collection. `WantedRoots` alone is not enough: the node learns the links inside an identity CID only from
  * this call, and a pin costs a Kubo less than leases for all its blocks.
  */
-export async function pinWaiting({ consensus, ipfs, quotas, store }: JobContext, signal: AbortSignal): Promise<void> {
+export async function pinWaiting(
+  { consensus, ipfs, quotas, store }: PinWaitingContext,
+  signal: AbortSignal,
+): Promise<void> {
   for await (const rows of store.pages(UNFINISHED, BATCH_ROWS)) {
     const fitting = rows.filter(({ row }) => row.failure?.code !== 'ERR_NO_SPACE')
     const { records } = await consensus.find(
