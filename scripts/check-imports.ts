@@ -2,6 +2,7 @@
  * Checks the structure of the sources: `node scripts/check-imports.ts`.
  *
  * - A package imports only packages of a lower level in the table of ARCHITECTURE.md, and only their entry points.
+ * - The tests of the packages around `cluster` import only their own package and lower levels.
  * - No files import each other in a cycle, not even their types.
  * - No folders import each other in a cycle. A file beside these folders counts as a folder.
  * - The libraries name no command, flag or setting of the program, and the Raft library names no pins.
@@ -17,6 +18,8 @@ const MAX_LOOSE_FILES = 15
  * These packages must not import `node:` modules, because they run in any JavaScript engine or must be deterministic.
  */
 const WITHOUT_NODE = new Set(['interface', 'model', 'raft', 'endpoints', 'client', 'dashboard'])
+/** The tests of these packages run without the packages beside and above them. */
+const TESTED_ALONE = new Set(['members', 'tracker', 'privacy', 'catalog', 'placement', 'cluster'])
 const RAFT_LIBRARY = ['raft', 'resources/src/files', 'libp2p', 'storage', 'transport', 'replica']
 /** Words that some packages or folders must not have, not even in comments. */
 const FOREIGN_WORDS = [
@@ -114,6 +117,7 @@ for (const name of packages) {
   for (const file of globSync(`packages/${name}/src/**/*.{ts,tsx}`, { exclude: ['**/*.test.ts'] })) {
     checkFile(name, file)
   }
+  if (TESTED_ALONE.has(name)) checkTests(name)
   if (!MAY_NAME_FEATURES.has(name)) {
     for (const file of globSync(`packages/${name}/{src,proto}/**/*.{ts,tsx,proto}`)) checkFeatures(file)
   }
@@ -146,8 +150,8 @@ function checkWords(file: string): void {
 function checkFile(name: string, file: string): void {
   checkWords(file)
 
-  const code = readFileSync(file, 'utf8').replaceAll(/^\s*\/\*[^]*?\*\/|^\s*\/\/.*/gmu, '')
-  const targets = Array.from(code.matchAll(/(?:from|import)\s*\(?\s*'([^']+)'/gu), ([, target = '']) => target)
+  const code = readCode(file)
+  const targets = listImports(code)
   const files = targets.filter((target) => target.startsWith('.')).map((target) => join(dirname(file), target))
   imports.set(file, files)
   for (const other of files) addNeighbour(file, other)
@@ -176,6 +180,35 @@ function checkFile(name: string, file: string): void {
   if (name === 'raft' && !file.endsWith('/ports.ts') && isImpure) {
     problems.push(`${file}: packages/raft may not use the clock, random numbers or promises`)
   }
+}
+
+/** Also follows the imports of the test support that the tests take from lower packages. */
+function checkTests(name: string): void {
+  const files = new Set(globSync(`packages/${name}/{test/**/*.ts,src/**/*.test.ts}`))
+  for (const file of files) {
+    for (const target of listImports(readCode(file))) {
+      const path = target.startsWith('.') ? join(dirname(file), target) : target
+      const other = /^(?:packages|@pinset)\/([^/]+)/u.exec(path)?.[1]
+      const isHigher =
+        other !== undefined && other !== name && (levels.get(other) ?? Infinity) >= (levels.get(name) ?? 0)
+      const isSharedSupport = path.startsWith('test/') && file.startsWith(`packages/${name}/`)
+
+      if (isHigher || isSharedSupport || path === 'pinset') {
+        problems.push(`${file}: imports ${path}, but the tests of ${name} may use only lower levels; move the test up`)
+      } else if (/^(?:packages\/[^/]+\/)?test\/.*\.ts$/u.test(path)) {
+        files.add(path)
+      }
+    }
+  }
+}
+
+/** The text of a file, without its comments. */
+function readCode(file: string): string {
+  return readFileSync(file, 'utf8').replaceAll(/^\s*\/\*[^]*?\*\/|^\s*\/\/.*/gmu, '')
+}
+
+function listImports(code: string): readonly string[] {
+  return Array.from(code.matchAll(/(?:from|import)\s*\(?\s*'([^']+)'/gu), ([, target = '']) => target)
 }
 
 function checkFeatures(file: string): void {

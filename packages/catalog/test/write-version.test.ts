@@ -3,9 +3,8 @@ import { cidOf as cidOfBytes } from '@pinset/dag'
 import { DEFAULT_PIN_OPTIONS, type PinRequest, silentLogger, type VersionRequest } from '@pinset/interface'
 import { listRequests, parseCid } from '@pinset/model'
 import * as fc from 'fast-check'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 
-import { override, recordCalls } from '../../../test/support/peers/overrides.ts'
 import { startConsensus } from '../../members/test/support/solo-consensus.ts'
 import { clusterVersions } from '../src/versions/cluster-versions.ts'
 import type { VersionComponents } from '../src/versions/request-store.ts'
@@ -55,10 +54,7 @@ async function startName() {
       const old = await consensus.state()
       await write()
       attempts.length = 0
-      const restore = override(consensus, 'state', () => async () => {
-        restore()
-        return old
-      })
+      vi.spyOn(consensus, 'state').mockResolvedValueOnce(old)
     },
   }
 }
@@ -67,7 +63,7 @@ describe('writers of one name', () => {
   it.each([0, 3])('get distinct numbers in one attempt each: keep=%i', async (keep) => {
     const site = await startName()
     await site.add('first', { keep })
-    const writes = recordCalls(site.consensus, 'logPin')
+    const writes = vi.spyOn(site.consensus, 'logPin')
 
     const outcomes = await Promise.all(Array.from({ length: 16 }, (_, at) => site.add(`${at}`)))
 
@@ -78,18 +74,18 @@ describe('writers of one name', () => {
       expect(outcome).toMatchObject({ version: listed.find(({ cid }) => cid.equals(cidOf(`${at}`)))?.version })
     }
     expect(listed.filter(({ successor }) => successor === null)).toHaveLength(keep || 17)
-    expect(writes.length).toBeLessThanOrEqual(32)
+    expect(writes.mock.calls.length).toBeLessThanOrEqual(32)
   })
 
   it('read no old versions', async () => {
     const site = await startName()
     for (const text of 'abcdee') await site.add(text)
     const view = await site.consensus.state()
-    const reads = recordCalls(view, 'find')
-    override(site.consensus, 'state', () => async () => view)
+    const reads = vi.spyOn(view, 'find')
+    vi.spyOn(site.consensus, 'state').mockResolvedValue(view)
 
     expect(await site.add('f')).toMatchObject({ version: 6 })
-    expect(reads.flat(2)).toHaveLength(2)
+    expect(reads.mock.calls.flat(2)).toHaveLength(2)
   })
 
   it('are not disturbed by the retention', async () => {
@@ -187,7 +183,7 @@ describe('writers of one name', () => {
 describe('a pin by CID', () => {
   it('needs one write and no linearizable read, also for a known CID or a name with settings', async () => {
     const site = await startName()
-    const views = recordCalls(site.consensus, 'state')
+    const views = vi.spyOn(site.consensus, 'state')
 
     await site.pin('a', { name: 'other' })
     await site.pin('a', { name: 'third' })
@@ -195,7 +191,7 @@ describe('a pin by CID', () => {
     await site.pin('c')
 
     expect(site.attempts).toHaveLength(4)
-    expect(views.filter(([options]) => options?.consistency === 'linearizable')).toEqual([])
+    expect(views.mock.calls.filter(([options]) => options?.consistency === 'linearizable')).toEqual([])
   })
 
   it('keeps the copies that its peer has missed', async () => {

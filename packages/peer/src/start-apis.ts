@@ -123,6 +123,7 @@ async function startGateway(options: StartOptions): Promise<string> {
   const { features } = peer
   const components = {
     content: peer.publicContent,
+    denylist: () => peer.cluster.denylist(),
     signedUrls: peer.cluster,
     findWebsite: (header: string) => features.findWebsite(header),
     routing: features.routing,
@@ -130,8 +131,7 @@ async function startGateway(options: StartOptions): Promise<string> {
     logger,
     onResponse,
   }
-  const create = (port: number): Api =>
-    createGateway({ ...components, denylist: () => peer.cluster.denylist() }, { host, port, hosts })
+  const create = (port: number): Api => createGateway(components, { host, port, hosts })
 
   const url = await listenOn(options, 'gateway', wanted, create).catch(async (error: unknown) => {
     // Nobody has asked for the default port, so it must not stop a second peer on this machine.

@@ -25,6 +25,7 @@ import { startConsensus } from '../../members/test/support/solo-consensus.ts'
 import { Allocator } from '../../placement/src/allocator/allocator.ts'
 import { Pool } from '../../placement/src/pool/pool.ts'
 import { PoolContent } from '../../placement/src/pool/reading/pool-content.ts'
+import { DENY_EXTENSION } from '../../privacy/src/deny/deny-table.ts'
 import { VisibilityGate } from '../../privacy/src/gate/visibility-gate.ts'
 import { CopyReporter } from '../../privacy/src/provenance/copy-reporter.ts'
 import { VirtualClock } from '../../replica/test/support/virtual-clock.ts'
@@ -55,7 +56,7 @@ async function peerWithNewcomer(
     callAddress: () => Promise.reject(new Error('not asked')),
     handle: () => () => {},
   }
-  const consensus = await startConsensus({ extensions: [USER_EXTENSION] })
+  const consensus = await startConsensus({ extensions: [DENY_EXTENSION, USER_EXTENSION] })
   consensus.addPeer = async () => {
     consensus.members.push({ ...memberOf('fourth'), peerId: NEWCOMER, addresses: [ADDRESS] })
     return { peerId: NEWCOMER, revision: consensus.revision }

@@ -1,9 +1,8 @@
 import { type PeerId, type RebalancePlan, silentLogger } from '@pinset/interface'
 import { allocationsOf } from '@pinset/model'
 import { setImmediate as turn } from 'node:timers/promises'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
-import { override, recordCalls } from '../../../test/support/peers/overrides.ts'
 import { INFO, OVERLAP, STATUS, UNFINISHED } from '../../members/src/calls/methods.ts'
 import { FakeRpc } from '../../members/test/support/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, toResponse, withReports } from '../../members/test/support/samples.ts'
@@ -360,16 +359,17 @@ describe('the trial of a removal', () => {
     const leader = await leaderOf({ old: { free: 50, used: 110 }, b: { free: 15, used: 100 } })
     await leader.consensus.put(pinOf('for all peers', { bytes: 100 * GB }))
     await leader.put(1, 10, 'old')
-    const reads = recordCalls(leader.consensus, 'state')
+    const reads = vi.spyOn(leader.consensus, 'state')
     expect(await leader.tryRemoval('old')).toBeUndefined()
-    expect(reads).toHaveLength(1)
+    expect(reads).toHaveBeenCalledOnce()
   })
 
   it('pauses between pages of pins', async () => {
     const leader = await leaderOf({ old: { free: 50, used: 300 }, b: { free: 15 } })
     await leader.put(300, 1, 'old')
     let pauses = 0
-    override(leader.clock, 'setTimer', (setTimer) => (delayMs, callback) => {
+    const setTimer = leader.clock.setTimer.bind(leader.clock)
+    vi.spyOn(leader.clock, 'setTimer').mockImplementation((delayMs, callback) => {
       pauses += 1
       setImmediate(() => leader.clock.advance(1))
       return setTimer(delayMs, callback)

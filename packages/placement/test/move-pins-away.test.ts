@@ -1,4 +1,4 @@
-import { type PeerId, PeerUnreachableError, type RemovalProgress } from '@pinset/interface'
+import { type GlobalPinInfo, type PeerId, PeerUnreachableError, type RemovalProgress } from '@pinset/interface'
 import { Readable } from 'node:stream'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 
@@ -22,12 +22,14 @@ const [leader, leaving] = [memberOf('leader'), memberOf('leaving')]
 describe('movePinsAway', () => {
   let consensus: SoloConsensus
   let rpc: FakeRpc
+  let failedPins: GlobalPinInfo[]
   const nothing = { pins: 0, revision: 1, problem: '' }
 
   beforeEach(async () => {
     consensus = await startConsensus()
     consensus.members.push(leader, leaving)
     rpc = new FakeRpc()
+    failedPins = []
     rpc.respond(leader.peerId, LEAVE, () => nothing)
     rpc.respond(leaving.peerId, INFO, () => toResponse())
     rpc.respond(leader.peerId, VERIFY_COPIES, () => statusOf('pinned'))
@@ -36,7 +38,7 @@ describe('movePinsAway', () => {
   async function move(): Promise<readonly Partial<RemovalProgress>[]> {
     const progress: RemovalProgress[] = []
     const departures = { checkRemoval: async () => undefined }
-    const listFailedPins = (): Readable => Readable.from([])
+    const listFailedPins = (): Readable => Readable.from(failedPins)
     const components = { consensus, departures, listFailedPins, reports: withReports({ consensus, rpc }).reports, rpc }
     for await (const left of movePinsAway(components, leaving.peerId, { pauseMs: 5 })) progress.push(left)
     return progress.map(({ checkedBytes: _checked, queuedBytes: _queued, ...counts }) => counts)
@@ -204,6 +206,12 @@ describe('movePinsAway', () => {
       rpc.respond(peerId, VERIFY_COPIES, () => statusOf('pinned', 1, peerId))
     }
     rpc.respond(leader.peerId, STATUS, () => statusOf('pin_error').map((info) => ({ ...info, error: 'no room' })))
+    const peers = consensus.members.flatMap(({ peerId, name }) => {
+      const status = peerId === leader.peerId ? 'pin_error' : peerId === leaving.peerId ? ownStatus : 'pinned'
+      const error = status === 'pin_error' ? 'no room' : ''
+      return statusOf(status, 1, peerId).map((info) => ({ ...info, peerId, peerName: name, error }))
+    })
+    failedPins.push({ cid: pin.cid, name: '', allocations: [], origins: [], createdMs: 1, metadata: {}, peers })
 
     let minutes = 0
     const nowMs = performance.now.bind(performance)

@@ -2,9 +2,8 @@ import { hasherOf, parseDenyRule } from '@pinset/dag'
 import { base58btc } from 'multiformats/bases/base58'
 import { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
-import { recordCalls } from '../../../test/support/peers/overrides.ts'
 import { toCommand } from '../../consensus/src/codec/command-codec.ts'
 import { toExtensionRequest } from '../../consensus/src/machine/extension.ts'
 import { REFUSALS } from '../../consensus/src/machine/refusals.ts'
@@ -54,10 +53,12 @@ describe('deny rules', () => {
     const rules = [`${RULE}/a*`, ...hashes, `!${RULE}/a/open`]
     await changeDenyRules(consensus, { rules })
 
-    const writes = recordCalls(consensus, 'logChange')
+    const writes = vi.spyOn(consensus, 'logChange')
     await changeDenyRules(consensus, { rules })
     await changeDenyRules(consensus, { rules: [modern('new'), ...rules] })
-    expect(writes.map(([, change]) => change)).toEqual([{ rules: [parseDenyRule(modern('new'))], remove: false }])
+    expect(writes.mock.calls.map(([, change]) => change)).toEqual([
+      { rules: [parseDenyRule(modern('new'))], remove: false },
+    ])
   })
 
   it('take the order of the last list, also if they are all present', async () => {

@@ -12,10 +12,10 @@ import { type TestNode, TestNodes } from '../../ipfs-node/test/test-nodes.ts'
 import { IpfsWatch } from '../../members/src/ipfs/ipfs-watch.ts'
 import { FakeIpfs } from '../../members/test/support/fake-ipfs.ts'
 import { cidOf, publicPinOf as pinOf } from '../../members/test/support/samples.ts'
-import { type SoloConsensus, startConsensus } from '../../members/test/support/solo-consensus.ts'
-import { startForAccess } from '../../tracker/test/tracker-fixture.ts'
+import type { SoloConsensus } from '../../members/test/support/solo-consensus.ts'
 import { changeDenyRules } from '../src/deny/deny-table.ts'
 import { NodeAccess } from '../src/serving/node-access.ts'
+import { startWithDenyRules } from './consensus.ts'
 
 const WAIT = { timeout: 20_000, interval: 2 }
 const pinsOf = (name: string, length: number): Pin[] => Array.from({ length }, (_, n) => pinOf(`${name} ${n}`))
@@ -27,19 +27,18 @@ interface RootsCall {
 
 class Machine {
   readonly consensus: SoloConsensus
-  tracker: Awaited<ReturnType<typeof startForAccess>> | undefined
+  roots: NodeAccess | undefined
   /** The changes of access that have ended since the last start. */
   calls: RootsCall[] = []
   /** Runs before each change of access. */
   beforeCall: (call: RootsCall) => unknown = () => {}
   readonly #nodes = new TestNodes()
   #node: TestNode | undefined
-  #roots: NodeAccess | undefined
 
   constructor(consensus: SoloConsensus) {
     this.consensus = consensus
     onTestFinished(async () => {
-      await this.tracker?.stop()
+      await this.roots?.stop()
       await this.#nodes.close()
     })
   }
@@ -66,17 +65,17 @@ class Machine {
 
     const real = this.#node.ipfs
     const ipfs = new FakeIpfs()
-    ipfs.apply = async ({ access, unpins }, options) => {
+    ipfs.apply = async ({ access }, options) => {
       if (access !== undefined) await this.beforeCall(access)
-      const applied = await real.apply({ access, unpins }, options)
+      const applied = await real.apply({ access }, options)
       if (access !== undefined) this.calls.push(access)
       return applied
     }
 
     const { consensus } = this
     const watch = new IpfsWatch({ ipfs: real, logger: silentLogger })
-    this.#roots = new NodeAccess({ consensus, ipfs, access: real.access, watch, logger: silentLogger })
-    this.tracker = await startForAccess({ consensus, ipfs, access: this.#roots, watch })
+    this.roots = new NodeAccess({ consensus, ipfs, access: real.access, watch, logger: silentLogger })
+    await this.roots.start()
   }
 
   async start(): Promise<void> {
@@ -85,12 +84,12 @@ class Machine {
   }
 
   async flush(): Promise<void> {
-    await expect.poll(() => must(this.#roots).flush(), WAIT).toBe(true)
+    await expect.poll(() => must(this.roots).flush(), WAIT).toBe(true)
   }
 
   /** Nothing is sent at a stop, so this is also a crash. */
   async stop(): Promise<void> {
-    await this.tracker?.stop()
+    await this.roots?.stop()
     await this.node.running?.close()
   }
 
@@ -102,7 +101,7 @@ class Machine {
 }
 
 async function startMachine(pins: readonly Pin[] = []): Promise<Machine> {
-  const machine = new Machine(await startConsensus())
+  const machine = new Machine(await startWithDenyRules())
   await machine.consensus.putAll(pins)
   await machine.start()
   return machine
@@ -181,7 +180,7 @@ describe('the start of a node', () => {
     const machine = await startMachine([pinOf('diary')])
     await machine.consensus.put(pinOf('first'))
     await expect.poll(() => machine.isPublic('first'), WAIT).toBe(true)
-    const batchDelayMs = vi.spyOn(must(machine.tracker).pace, 'batchDelayMs').mockReturnValue(60_000)
+    const batchDelayMs = vi.spyOn(must(machine.roots).pace, 'batchDelayMs').mockReturnValue(60_000)
 
     await machine.consensus.putAll(pinsOf('gathered', 300))
     await machine.consensus.put(pinOf('diary', { visibility: 'private' }))
@@ -213,7 +212,7 @@ describe('the start of a node', () => {
   })
 
   it('stores no position before the last page of a listing', async () => {
-    const machine = new Machine(await startConsensus())
+    const machine = new Machine(await startWithDenyRules())
     await machine.consensus.putAll(pinsOf('film', 2049))
     const positions: unknown[] = []
     machine.beforeCall = ({ part }) => {

@@ -10,16 +10,16 @@ import { IpfsWatch } from '../../members/src/ipfs/ipfs-watch.ts'
 import { FakeIpfs } from '../../members/test/support/fake-ipfs.ts'
 import { FakeRpc } from '../../members/test/support/fake-rpc.ts'
 import { cidOf, publicPinOf as pinOf } from '../../members/test/support/samples.ts'
-import { type SoloConsensus, startConsensus } from '../../members/test/support/solo-consensus.ts'
-import { startForAccess } from '../../tracker/test/tracker-fixture.ts'
+import type { SoloConsensus } from '../../members/test/support/solo-consensus.ts'
 import { NodeAccess, type NodeAccessComponents } from '../src/serving/node-access.ts'
 import { PublicContent } from '../src/serving/public-content.ts'
+import { startWithDenyRules } from './consensus.ts'
 
 const WAIT = { timeout: 20_000, interval: 2 }
 
 /** `roots` has the mode of each CID that the node knows as public. `calls` has what it was told. */
 async function start(maxChanges?: number, given?: SoloConsensus) {
-  const consensus = given ?? (await startConsensus())
+  const consensus = given ?? (await startWithDenyRules())
   const roots = new Map<string, string>()
   const calls: (readonly IpfsRoot[])[] = []
   let stored: PinsetPosition | undefined
@@ -28,11 +28,10 @@ async function start(maxChanges?: number, given?: SoloConsensus) {
     setDenyRows: async () => {},
     resume: async () => {},
   }
-  const hooks = { async beforeCall(): Promise<void> {}, async beforeUnpin(): Promise<void> {} }
+  const hooks = { async beforeCall(): Promise<void> {} }
   const ipfs = new FakeIpfs()
   const apply = ipfs.apply.bind(ipfs)
   ipfs.apply = async (batch) => {
-    if (batch.unpins !== undefined) await hooks.beforeUnpin()
     if (batch.access === undefined) return await apply(batch)
 
     const { roots: changes, part, position } = batch.access
@@ -49,8 +48,16 @@ async function start(maxChanges?: number, given?: SoloConsensus) {
 
   const watch = new IpfsWatch({ ipfs, logger: silentLogger })
   const following = new NodeAccess({ consensus, ipfs, access, watch, logger: silentLogger }, maxChanges)
-  const { pace, stop } = await startForAccess({ consensus, ipfs, access: following, watch })
-  return { consensus, hooks, following, roots, calls, pace, [Symbol.asyncDispose]: stop }
+  await following.start()
+  return {
+    consensus,
+    hooks,
+    following,
+    roots,
+    calls,
+    pace: following.pace,
+    [Symbol.asyncDispose]: () => following.stop(),
+  }
 }
 
 /** Replaces the request of a pin, without a moment in which it has none. A request itself cannot become direct. */
@@ -80,20 +87,15 @@ describe('NodeAccess', () => {
   })
 
   it('lets `parentOf` find a public pin in a burst, and right after a restart of the node', async () => {
-    const [nodes, consensus] = [new TestNodes(), await startConsensus()]
+    const [nodes, consensus] = [new TestNodes(), await startWithDenyRules()]
     onTestFinished(() => nodes.close())
     const { ipfs, directory, api, running } = await nodes.start({ isPrivate: true })
     const watch = new IpfsWatch({ ipfs, logger: silentLogger })
     const { access } = ipfs
     const roots = new NodeAccess({ consensus, ipfs, access, watch, logger: silentLogger })
     const content = new PublicContent({ consensus, access, roots, content: ipfs, rpc: new FakeRpc() })
-    const { pace, stop } = await startForAccess({
-      consensus,
-      ipfs: Object.assign(new FakeIpfs(), { apply: ipfs.apply }),
-      access: roots,
-      watch,
-    })
-    onTestFinished(() => stop().then(() => content.stop()))
+    await roots.start()
+    onTestFinished(() => roots.stop().then(() => content.stop()))
     await content.start()
     const inner = leaf()
     const { cid } = await storeAndPin(ipfs, parent(inner), inner)
@@ -101,7 +103,7 @@ describe('NodeAccess', () => {
     const findParent = (): Promise<string> => vi.waitFor(() => content.parentOf(inner.cid, {}).then(String), WAIT)
     expect(await findParent()).toBe('undefined')
 
-    pace.count(1000)
+    roots.pace.count(1000)
     await consensus.put({ ...pinOf('folder'), cid })
     expect(await findParent()).toBe(cid.toString())
     await running?.close()
@@ -149,7 +151,7 @@ describe('NodeAccess', () => {
   })
 
   it('publishes nothing before the peer has caught up', async () => {
-    const [consensus, caughtUp] = [await startConsensus(), Promise.withResolvers<void>()]
+    const [consensus, caughtUp] = [await startWithDenyRules(), Promise.withResolvers<void>()]
     consensus.caughtUp = caughtUp.promise
     for (const name of ['diary', 'film']) await consensus.put(pinOf(name))
     await using node = await start(undefined, consensus)
@@ -185,22 +187,6 @@ describe('NodeAccess', () => {
     await node.consensus.asSnapshot(() => node.consensus.putAll(pins))
     await expect.poll(() => node.following.flush(), WAIT).toBe(true)
     expect([node.calls[2], node.roots.size]).toMatchObject([[{ state: 'private' }], 2048])
-  })
-
-  it('sends a change to private while a call of the tracker hangs', async () => {
-    await using node = await start()
-    await node.consensus.putAll([pinOf('diary'), pinOf('film')])
-    await vi.waitFor(() => expect(node.roots.size).toBe(2), WAIT)
-    const [hangs, disk] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
-    node.hooks.beforeUnpin = () => {
-      hangs.resolve()
-      return disk.promise
-    }
-    await node.consensus.logUnpin(cidOf('film'))
-    await hangs.promise
-
-    await node.consensus.put(pinOf('diary', { visibility: 'private' }))
-    await vi.waitFor(() => expect(node.roots.size).toBe(0), { timeout: 5_000 }).finally(disk.resolve)
   })
 
   it('sends a full batch of new pins without a pause', async () => {

@@ -7,9 +7,10 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { FakeRpc } from '../../members/test/support/fake-rpc.ts'
 import { cidOf, memberOf, publicPinOf as pinOf } from '../../members/test/support/samples.ts'
-import { type SoloConsensus, startConsensus } from '../../members/test/support/solo-consensus.ts'
+import type { SoloConsensus } from '../../members/test/support/solo-consensus.ts'
 import { PUBLIC_PINS } from '../src/serving/calls.ts'
 import { PublicContent } from '../src/serving/public-content.ts'
+import { startWithDenyRules } from './consensus.ts'
 
 const ROOT = cidOf('root')
 const INNER = cidOf('inner')
@@ -20,7 +21,7 @@ const UNAVAILABLE = { code: 'ERR_NO_LEADER' }
 
 /** The IPFS node never learns of a change: it always says that `ROOT` is public. */
 async function start(given?: SoloConsensus) {
-  const consensus = given ?? (await startConsensus())
+  const consensus = given ?? (await startWithDenyRules())
   const access = { publicPins: async (cid: CID) => (cid.equals(INNER) ? [ROOT] : []) }
   const open: IpfsContent['open'] = async () => ({ getBlock: async ({ bytes }) => bytes, [Symbol.dispose]() {} })
   const rpc = new FakeRpc()
@@ -89,7 +90,7 @@ describe('PublicContent', () => {
   })
 
   it('serves no site if the peer was removed before its start', async () => {
-    const consensus = await startConsensus()
+    const consensus = await startWithDenyRules()
     const status = consensus.status()
     consensus.status = () => ({ ...status, relation: 'removed' })
     await consensus.put(PUBLIC)
@@ -98,7 +99,7 @@ describe('PublicContent', () => {
   })
 
   it('serves nothing before the peer has caught up, and nothing after its removal', async () => {
-    const consensus = await startConsensus()
+    const consensus = await startWithDenyRules()
     const caughtUp = Promise.withResolvers<void>()
     consensus.caughtUp = caughtUp.promise
     await consensus.put(PUBLIC)
@@ -177,7 +178,7 @@ async function startWithKubo() {
     },
     [Symbol.dispose]() {},
   })
-  const consensus = await startConsensus()
+  const consensus = await startWithDenyRules()
   const content = new PublicContent({ consensus, rpc: new FakeRpc(), access: undefined, content: { open } })
   await content.start()
   onTestFinished(() => content.stop())

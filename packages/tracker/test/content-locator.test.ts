@@ -1,8 +1,8 @@
 import { IpfsError, OVER_QUOTA, type Pin } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
+import { raceSignal } from 'race-signal'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
-import { hang, override } from '../../../test/support/peers/overrides.ts'
 import { STAT } from '../../members/src/calls/methods.ts'
 import { memberOf, pinOf } from '../../members/test/support/samples.ts'
 import { stepOf } from '../src/machine/copy-row.ts'
@@ -503,7 +503,8 @@ describe('PinTracker: content that its node may store', () => {
     await consensus.put({ ...pin, name: 'another request' })
 
     if (fault === 'is down') ipfs.broken = new IpfsError('off')
-    override(ipfs, 'pinStored', (real) => (pins) => {
+    const real = ipfs.pinStored.bind(ipfs)
+    vi.spyOn(ipfs, 'pinStored').mockImplementation((pins) => {
       ipfs.broken = new IpfsError('off')
       return real(pins)
     })
@@ -516,12 +517,13 @@ describe('PinTracker: content that its node may store', () => {
 
   it('counts as kept while a guess runs', async () => {
     await fetchFromBob()
-    const calls = hang(ipfs, 'apply')
+    const never = Promise.withResolvers<never>().promise
+    const hanging = vi.spyOn(ipfs, 'apply').mockImplementation((_, options) => raceSignal(never, options?.signal))
 
     await consensus.silently(() => consensus.put(pin))
     await tracker.retry([pin.cid], false, AbortSignal.timeout(10_000))
 
-    await eventually(() => expect(calls).toHaveLength(1))
+    await eventually(() => expect(hanging).toHaveBeenCalledOnce())
     expect(await responseFor(pin)).toMatchObject({ status: 'pinning', keepsCopy: true })
   })
 
@@ -544,7 +546,8 @@ describe('PinTracker: content that its node may store', () => {
     ipfs.local.add(pin.cid.toString())
     const download = Promise.withResolvers<void>()
     const unpinned = Promise.withResolvers<readonly string[]>()
-    override(ipfs, 'apply', (real) => async (batch, options) => {
+    const real = ipfs.apply.bind(ipfs)
+    vi.spyOn(ipfs, 'apply').mockImplementation(async (batch, options) => {
       if (batch.unpins?.length) unpinned.resolve([...ipfs.pinned.keys()])
       const fetched = download.promise.then(async () => (await real({ fetches: batch.fetches }, options)).fetched)
       return { ...(await real({ unpins: batch.unpins }, options)), fetched }

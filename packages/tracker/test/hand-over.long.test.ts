@@ -12,8 +12,8 @@ import { FakeIpfs } from '../../members/test/support/fake-ipfs.ts'
 import { FakeRpc } from '../../members/test/support/fake-rpc.ts'
 import { pinOf } from '../../members/test/support/samples.ts'
 import { type SoloConsensus, startConsensus } from '../../members/test/support/solo-consensus.ts'
-import { CopyReporter } from '../../privacy/src/provenance/copy-reporter.ts'
 import { PinTracker } from '../src/pin-tracker.ts'
+import { reportSizes } from './size-reports.ts'
 import {
   responseFor,
   becomes,
@@ -299,7 +299,7 @@ class LaggingPeer {
         watch: this.#watch,
         rpc,
         logger: silentLogger,
-        reporter: new CopyReporter({ consensus: this.#consensus, ipfs: this.ipfs, logger: silentLogger }),
+        reporter: reportSizes(this.#consensus, this.ipfs),
       },
       {
         directory: mkdtempSync(join(directory, 'peer-')),

@@ -15,8 +15,8 @@ import { IpfsWatch } from '../../members/src/ipfs/ipfs-watch.ts'
 import { FakeRpc } from '../../members/test/support/fake-rpc.ts'
 import { pinOf } from '../../members/test/support/samples.ts'
 import { type SoloConsensus, startConsensus } from '../../members/test/support/solo-consensus.ts'
-import { CopyReporter } from '../../privacy/src/provenance/copy-reporter.ts'
 import { PinTracker } from '../src/pin-tracker.ts'
+import { reportSizes } from './size-reports.ts'
 
 const WAIT = { timeout: 10_000, interval: 5 }
 
@@ -57,7 +57,7 @@ describe('PinTracker: reconciliation', () => {
         watch,
         rpc: new FakeRpc(),
         logger: silentLogger,
-        reporter: new CopyReporter({ consensus, ipfs, logger: silentLogger }),
+        reporter: reportSizes(consensus, ipfs),
       },
       { directory, concurrency: 2, retryDelayMs: 1, isAllocatedHere: () => true },
     )

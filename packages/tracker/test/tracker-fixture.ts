@@ -11,14 +11,13 @@ import { FakeIpfs } from '../../members/test/support/fake-ipfs.ts'
 import { FakeRpc } from '../../members/test/support/fake-rpc.ts'
 import { pinOf } from '../../members/test/support/samples.ts'
 import { type SoloConsensus, startConsensus } from '../../members/test/support/solo-consensus.ts'
-import { CopyReporter } from '../../privacy/src/provenance/copy-reporter.ts'
-import type { NodeAccess } from '../../privacy/src/serving/node-access.ts'
-import type { PinTrackerComponents, PinTrackerInit } from '../src/context.ts'
+import type { PinTrackerInit } from '../src/context.ts'
 import type { Row } from '../src/machine/copy-row.ts'
 import { PinTracker } from '../src/pin-tracker.ts'
 import { CopyStore } from '../src/store/copy-store.ts'
 import { CopyTable } from '../src/store/copy-table.ts'
 import { SqliteThread, type Statement } from '../src/store/sqlite-thread.ts'
+import { reportSizes } from './size-reports.ts'
 
 export let directory: string
 export let consensus: SoloConsensus
@@ -26,10 +25,12 @@ export let ipfs: FakeIpfs
 export let rpc: FakeRpc
 export let tracker: PinTracker
 let watch: IpfsWatch
+let createReporter = reportSizes
 
 /** Call this at the top of a test file. Files share this module, so it cannot add the hooks when it is loaded. */
-export function useTracker(): void {
+export function useTracker(reporter = reportSizes): void {
   beforeEach(async () => {
+    createReporter = reporter
     directory = await mkdtemp(join(tmpdir(), 'pinset-tracker-'))
     consensus = await startConsensus()
     ipfs = new FakeIpfs()
@@ -77,7 +78,7 @@ export function watchWrites(): Disposable & { readonly rows: () => readonly (Row
 function createTracker(init: Partial<PinTrackerInit> = {}, logger: Logger = silentLogger): void {
   watch = new IpfsWatch({ ipfs, logger: silentLogger }, { intervalMs: 5 })
   tracker = new PinTracker(
-    { consensus, ipfs, watch, rpc, logger, reporter: new CopyReporter({ consensus, ipfs, logger }) },
+    { consensus, ipfs, watch, rpc, logger, reporter: createReporter(consensus, ipfs) },
     { directory, concurrency: 2, retryDelayMs: 1, isAllocatedHere: () => true, ...init },
   )
 }
@@ -86,30 +87,6 @@ export async function startTracker(init?: Partial<PinTrackerInit>, logger?: Logg
   createTracker(init, logger)
   await watch.start()
   await tracker.start()
-}
-
-/** Starts `access` beside a tracker that holds no pin. */
-export async function startForAccess({
-  access,
-  ...components
-}: Pick<PinTrackerComponents, 'consensus' | 'ipfs' | 'watch'> & { readonly access: NodeAccess }): Promise<
-  Pick<PinTracker, 'pace' | 'stop'>
-> {
-  const folder = await mkdtemp(join(tmpdir(), 'pinset-tracker-'))
-  const started = new PinTracker(
-    {
-      ...components,
-      rpc: new FakeRpc(),
-      logger: silentLogger,
-      reporter: new CopyReporter({ ...components, logger: silentLogger }),
-    },
-    { directory: folder, concurrency: 1, isAllocatedHere: () => false },
-  )
-  await Promise.all([access.start(), started.start()])
-  return {
-    pace: access.pace,
-    stop: () => Promise.all([access.stop(), started.stop()]).then(() => rm(folder, { recursive: true, force: true })),
-  }
 }
 
 export async function stopTracker(): Promise<void> {

@@ -66,7 +66,7 @@ export class Bitswap {
     // Without its mark, a block only stays private. So a full disk must not fail a read.
     const onForeign = (cid: CID): void => attempt(() => store.markForeign([cid]))
     this.#wants = new Wants({ peers: this.#sources, access }, { ...init, onDead, onForeign })
-    this.gateways = new Gateways({ ...components, wants: this.#wants, sources: this.#sources })
+    this.gateways = new Gateways({ wants: this.#wants, sources: this.#sources, store, logger })
   }
 
   async start(): Promise<void> {

@@ -85,8 +85,8 @@ export class DagTransfer {
   }
 
   async start(): Promise<void> {
-    const { libp2p } = this.#components
-    const server = new DagServer({ ...this.#components, isPending: (key) => this.#pending.has(key) })
+    const { isMember, libp2p, listener, logger, store } = this.#components
+    const server = new DagServer({ store, listener, logger, isMember, isPending: (key) => this.#pending.has(key) })
     await libp2p.handle(PROTOCOL, (stream, { remotePeer }) => server.serve(stream, remotePeer.toString()), {
       maxInboundStreams: MAX_CHANNELS,
       maxOutboundStreams: MAX_CHANNELS,

@@ -4,13 +4,7 @@
  *
  * Only what one peer cannot have is simulated: other members, catching up, and snapshots.
  */
-import {
-  type Extension,
-  OPERATION_VERSION,
-  PinsetConsensus,
-  type PinsetConsensusComponents,
-  type PinsetEvents,
-} from '@pinset/consensus/internal'
+import { OPERATION_VERSION, PinsetConsensus, type PinsetConsensusComponents, type PinsetEvents } from '@pinset/consensus/internal'
 import {
   type AbortOptions,
   type ClusterStatus,
@@ -37,14 +31,12 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { raceSignal } from 'race-signal'
 import { expect, onTestFinished } from 'vitest'
 
-import { DENY_EXTENSION } from '../../../privacy/src/deny/deny-table.ts'
 import { encodeMembershipEntry } from '../../../replica/src/codec/membership-codec.ts'
 import { clusterIdOf } from '../../../replica/src/state/digests.ts'
 import { KUBO_EXTENSION } from '../../src/ipfs/kubo-table.ts'
 import { memberOf } from './samples.ts'
 
 const SELF: Member = { ...memberOf('self'), supportedVersion: OPERATION_VERSION }
-const CORE_EXTENSIONS: readonly Extension[] = [DENY_EXTENSION, KUBO_EXTENSION]
 
 interface SoloOptions extends Pick<PinsetConsensusComponents, 'allocate' | 'extensions'> {
   readonly replaced?: Membership['replaced']
@@ -66,7 +58,7 @@ export async function startConsensus(options: SoloOptions = {}): Promise<SoloCon
     scheduler: { schedule: (task) => queueMicrotask(task) },
     logger: { ...silentLogger, error: (...error) => void errors.push(error) },
     ...hooks,
-    extensions: [...CORE_EXTENSIONS, ...extensions],
+    extensions: [KUBO_EXTENSION, ...extensions],
   })
   onTestFinished(async () => {
     await consensus.stop()

@@ -1,5 +1,6 @@
 /** `test/end-to-end/domains.full.test.ts` has real peers. */
 import { NO_SETTINGS, type PeerId, type Pin, type Rpc, silentLogger, type StoredRequest } from '@pinset/interface'
+import { DENY_EXTENSION } from '@pinset/privacy'
 import type { CID } from 'multiformats/cid'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
@@ -26,7 +27,7 @@ class Website {
   duringCall: (() => Promise<void>) | undefined
 
   static async start(): Promise<Website> {
-    return new Website(await startConsensus({ extensions: [PUBLICATION_EXTENSION] }))
+    return new Website(await startConsensus({ extensions: [DENY_EXTENSION, PUBLICATION_EXTENSION] }))
   }
 
   constructor(consensus: SoloConsensus) {

@@ -1,4 +1,6 @@
-import { NoLeaderError, type Pin } from '@pinset/interface'
+/** The tracker with the reporter of `@pinset/privacy`. */
+import { NoLeaderError, type Pin, silentLogger } from '@pinset/interface'
+import { CopyReporter } from '@pinset/privacy'
 import { CID } from 'multiformats/cid'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
@@ -12,9 +14,9 @@ import {
   stopTracker,
   tracker,
   useTracker,
-} from './tracker-fixture.ts'
+} from '../../tracker/test/tracker-fixture.ts'
 
-useTracker()
+useTracker((log, node) => new CopyReporter({ consensus: log, ipfs: node, logger: silentLogger }))
 
 const DAG_PB = 0x70
 const QUICK = { reportTurnMs: 20 }
