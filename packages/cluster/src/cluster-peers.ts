@@ -23,17 +23,15 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import { LOG_POSITION, TRANSFER } from './calls.ts'
 import type { ClusterComponents, ClusterInit } from './components.ts'
-import { describePeer } from './member-requests.ts'
+import { type DescribeComponents, describePeer } from './status/describe-peer.ts'
 import { listStoredStatuses } from './status/pin-status.ts'
+
+type PeersComponents = DescribeComponents & Pick<ClusterComponents, 'advise' | 'reports' | 'rpc'>
 
 const NEWCOMER_WAIT_MS = 5_000
 const NEWCOMER_PAUSE_MS = 100
 
-export function clusterPeers(
-  components: ClusterComponents,
-  init: ClusterInit,
-  departures: DepartureCheck,
-): ClusterPeers {
+export function clusterPeers(components: PeersComponents, init: ClusterInit, departures: DepartureCheck): ClusterPeers {
   const { consensus, reports, rpc, watch } = components
   const members = (): readonly Member[] => consensus.peers().membership.members
   const listFailedPins = ({ signal }: AbortOptions): AsyncIterable<GlobalPinInfo> =>
@@ -81,8 +79,9 @@ export function clusterPeers(
     },
     async *rmPeer(peerId, options = {}) {
       const id = parseGivenPeerId(peerId)
-      if (options.force !== true)
+      if (options.force !== true) {
         yield* movePinsAway({ consensus, departures, listFailedPins, reports, rpc }, id, options)
+      }
       await consensus.rmPeer(id, options)
     },
     changeMember: (peerId, settings, options) => consensus.changeMember(parseGivenPeerId(peerId), settings, options),
@@ -97,7 +96,7 @@ export function clusterPeers(
  * @throws {RefusedError} when this peer takes no part in its cluster.
  * @throws {NoLeaderError} when there is no leader now.
  */
-function leaderOf({ consensus, advise }: ClusterComponents): PeerId {
+function leaderOf({ consensus, advise }: PeersComponents): PeerId {
   const absence = absenceText(consensus.status(), advise)
   if (absence !== null) throw new RefusedError(absence)
 
@@ -126,11 +125,7 @@ function infoOf(consensus: Consensus, id: PeerId, described: Description, error 
 type Contact = Pick<Member, 'peerId' | 'name' | 'addresses'>
 
 /** Never throws, because `peers` asks all members before it waits for the first one. */
-async function ask(
-  { consensus, reports }: ClusterComponents,
-  member: Contact,
-  options: AbortOptions,
-): Promise<PeerInfo> {
+async function ask({ consensus, reports }: PeersComponents, member: Contact, options: AbortOptions): Promise<PeerInfo> {
   const { response, error } = await reports
     .ask(member, options)
     .catch((reason: unknown) => ({ response: null, error: messageOf(reason) }))
@@ -144,7 +139,7 @@ async function ask(
  * never answers.
  */
 async function askNewcomer(
-  components: ClusterComponents,
+  components: PeersComponents,
   member: Contact,
   waitMs: number,
   options: AbortOptions,

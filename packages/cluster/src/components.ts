@@ -22,25 +22,46 @@ import type { PrivateContent, PublicContent, VisibilityGate } from '@pinset/priv
 import type { PinTracker } from '@pinset/tracker'
 import type { Transport } from '@pinset/transport'
 
-export interface ClusterComponents {
+/** Each file of this package picks the components that it needs. */
+export type ClusterComponents = CoreComponents & NodeComponents & ContentComponents & PeerServices
+
+/** The replicated state, and the connections to the other members. */
+interface CoreComponents {
   readonly consensus: Consensus & ExtensionHost
   /** The same as consensus has. */
   readonly advise?: Advise
-  readonly backups: { readonly status: BackupStatus | undefined; readonly create: Cluster['backup'] }
+  readonly rpc: Rpc
+  readonly dialer: Dialer & Pick<Transport, 'connectionReports' | 'dialProblem' | 'traffic'>
+  readonly reports: MemberReports
+  /** The free space on the disk of the log. */
+  readonly freeLogBytes: () => Promise<number>
+  readonly logger: Logger
+}
+
+/** The IPFS node of this peer, and the parts that watch and fill it. */
+interface NodeComponents {
+  readonly ipfs: IpfsConnector
+  readonly watch: IpfsWatch
+  readonly ipfsConnections: IpfsConnections
+  readonly tracker: PinTracker
+}
+
+/** The parts that decide where content is stored, and who may read it. */
+interface ContentComponents {
+  readonly allocator: Allocator
+  readonly pool: Pick<Pool, 'hasAllBlocks' | 'importEntries' | 'parts' | 'planAgain' | 'storedPins' | 'withPlacement'>
+  readonly content: PoolContent
+  readonly gate: VisibilityGate
+  readonly privateContent: Pick<PrivateContent, 'mayLeave'>
+  readonly publicContent: Pick<PublicContent, 'parentOf' | 'search'>
+}
+
+/** The services of `@pinset/peer`. The `Cluster` mostly passes calls on to them. */
+interface PeerServices {
   readonly users: Users
   readonly invitations: Invitations
   readonly secret: { readonly renew: Cluster['newSecret'] }
-  readonly allocator: Allocator
-  readonly tracker: PinTracker
-  readonly ipfs: IpfsConnector
-  readonly pool: Pick<Pool, 'hasAllBlocks' | 'importEntries' | 'parts' | 'planAgain' | 'storedPins' | 'withPlacement'>
-  readonly content: PoolContent
-  readonly privateContent: Pick<PrivateContent, 'mayLeave'>
-  readonly gate: VisibilityGate
-  readonly publicContent: Pick<PublicContent, 'parentOf' | 'search'>
-  readonly watch: IpfsWatch
-  readonly ipfsConnections: IpfsConnections
-  readonly reports: MemberReports
+  readonly backups: { readonly status: BackupStatus | undefined; readonly create: Cluster['backup'] }
   readonly counters: {
     /** Counts the result of a write when it is known, and passes it on. */
     write<Value extends { readonly kind: string }>(write: Promise<Committed<Value>>): Promise<Committed<Value>>
@@ -48,11 +69,6 @@ export interface ClusterComponents {
   /** The metrics of the peer, in the text format of Prometheus. */
   readonly metrics: (options?: AbortOptions) => Promise<string>
   readonly featureProblems: () => readonly FeatureProblem[]
-  /** The free space on the disk of the log. */
-  readonly freeLogBytes: () => Promise<number>
-  readonly rpc: Rpc
-  readonly logger: Logger
-  readonly dialer: Dialer & Pick<Transport, 'connectionReports' | 'dialProblem' | 'traffic'>
 }
 
 export interface ClusterInit {

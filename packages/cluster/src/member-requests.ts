@@ -1,6 +1,6 @@
 /** Answers the requests of other members. */
 import { handleAdoption } from '@pinset/catalog'
-import { type AbortOptions, IpfsError, type IpfsIdentity, type PinRecord } from '@pinset/interface'
+import { IpfsError, type IpfsIdentity, type PinRecord } from '@pinset/interface'
 import {
   type CopyStatus,
   INFO,
@@ -9,7 +9,6 @@ import {
   type OpenCopies,
   type OpenCopiesRequest,
   OVERLAP,
-  type PeerResponse,
   STAT,
   STATUS,
   type StatusRequest,
@@ -25,7 +24,10 @@ import type { CID } from 'multiformats/cid'
 import { COLLECT_GARBAGE, LOG_POSITION, RECOVER, RETRY, TRANSFER, VERIFY_STORE } from './calls.ts'
 import type { ClusterComponents, ClusterInit } from './components.ts'
 import { findStoredCids } from './pins/visible-pins.ts'
-import { countPins } from './status/count-pins.ts'
+import { type DescribeComponents, describePeer } from './status/describe-peer.ts'
+
+type RequestComponents = DescribeComponents &
+  Pick<ClusterComponents, 'allocator' | 'pool' | 'publicContent' | 'reports' | 'rpc'>
 
 const KUBO_WAIT_MS = 2_000
 /** A member that needs longer to reach a revision responds that it is behind. */
@@ -36,7 +38,7 @@ const NODE_WAIT_MS = 4_500
 const ASK_BACK_MS = 2_000
 
 /** @returns the functions that stop answering. */
-export function handleMemberRequests(components: ClusterComponents, init: ClusterInit): readonly (() => void)[] {
+export function handleMemberRequests(components: RequestComponents, init: ClusterInit): readonly (() => void)[] {
   const { allocator, consensus, ipfs, publicContent, reports, rpc, tracker, watch } = components
   return [
     handleAdoption(components),
@@ -111,50 +113,8 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
   ]
 }
 
-/** What this peer tells about itself. */
-export async function describePeer(
-  components: ClusterComponents,
-  { peerId, name, tags, version, gateway }: ClusterInit,
-  { withConnections = false, signal }: AbortOptions & { readonly withConnections?: boolean } = {},
-): Promise<PeerResponse> {
-  const { consensus, dialer, ipfsConnections, tracker, watch } = components
-  const { identity: ipfs, error: ipfsError } = await watch.health()
-  const logFreeBytes = await components.freeLogBytes().catch(() => null)
-  const ipfsNeighbours = withConnections && ipfs !== null ? await components.ipfs.neighbours({ signal }) : []
-
-  const { appliedIndex, members } = consensus.status()
-  const connected = withConnections ? members.filter((member) => member.reachable && member.peerId !== peerId) : []
-  const revision = tracker.isCurrent ? appliedIndex : 0
-  const { here: pins } = await countPins({ consensus, tracker }, peerId, { signal })
-
-  return {
-    name,
-    addresses: dialer.listenAddresses(),
-    version,
-    ipfs,
-    ipfsError,
-    ...(watch.writeError !== undefined && { writeError: watch.writeError }),
-    ...(watch.routingError !== undefined && { routingError: watch.routingError }),
-    ...(tracker.error !== undefined && { trackerError: tracker.error }),
-    ...(!tracker.mayHaveCopies && { hasNeverHadNode: true }),
-    ipfsDisconnected: ipfsConnections.own.flatMap(({ peerIds }) => peerIds.filter((id) => id !== peerId)),
-    storage: watch.storage,
-    tags,
-    ...(gateway?.url !== undefined && { gateway: gateway.url }),
-    pins,
-    addedPins: tracker.uploads.roots,
-    queuedBytes: tracker.queuedBytes,
-    checkedBytes: tracker.checkedBytes,
-    backlog: tracker.backlog,
-    revision,
-    logFreeBytes,
-    connectedMembers: connected.map((member) => member.peerId),
-    ipfsNeighbours,
-  }
-}
-
 async function listOpenCopies(
-  { consensus, tracker, watch }: ClusterComponents,
+  { consensus, tracker, watch }: RequestComponents,
   { minRevision, after, checksNode }: OpenCopiesRequest,
   signal: AbortSignal,
 ): Promise<OpenCopies> {
@@ -172,7 +132,7 @@ async function listOpenCopies(
 }
 
 async function findStatuses(
-  components: ClusterComponents,
+  components: RequestComponents,
   { cids, isRecordEnough, withNodePins }: StatusRequest,
   signal: AbortSignal,
 ): Promise<readonly CopyStatus[]> {
@@ -198,7 +158,7 @@ async function findStatuses(
 }
 
 async function findSubjects(
-  { consensus }: ClusterComponents,
+  { consensus }: RequestComponents,
   cids: readonly CID[],
   signal: AbortSignal,
 ): Promise<readonly { readonly cid: CID; readonly record: PinRecord | undefined }[]> {

@@ -63,7 +63,7 @@ export interface Peer {
  * @param owned - gets each started part. The caller stops them, also if a later part fails to start.
  */
 export async function createPeer(options: PeerOptions, owned: Owned, start: CoreStartOptions): Promise<Peer> {
-  const { directory, config, logger } = options
+  const { directory, config, logger, createIpfsNode } = options
   const { peerId } = options.identity
   const counters = new Counters()
   const ended = Promise.withResolvers<Awaited<Peer['ended']>>()
@@ -76,7 +76,7 @@ export async function createPeer(options: PeerOptions, owned: Owned, start: Core
   const uploadLimit = uploadBytesPerSecond === undefined ? undefined : new UploadLimit(uploadBytesPerSecond)
 
   // The IPFS node is another process, so it can start at the same time as the core.
-  const startingIpfs = startIpfsNode({ ...options, uploadLimit }, owned)
+  const startingIpfs = startIpfsNode({ directory, config, logger, uploadLimit, createIpfsNode }, owned)
   const core: Core = await createCore(
     {
       environment,
@@ -189,11 +189,23 @@ async function createClusterParts(
   )
 
   const recentDepartures = new RecentDepartures(() => cluster.departures())
-  const metrics: Cluster['metrics'] = (options) => {
-    const parts = { consensus, tracker, allocator, watch, ipfsConnections, counters, backups, features }
-    const about = { ...self, directory: directory.path }
-    return metricsText({ ...parts, recentDepartures, connections: transport }, about, options)
-  }
+  const metrics: Cluster['metrics'] = (options) =>
+    metricsText(
+      {
+        consensus,
+        connections: transport,
+        tracker,
+        allocator,
+        watch,
+        ipfsConnections,
+        recentDepartures,
+        counters,
+        backups,
+        features,
+      },
+      { peerId, name: config.name, directory: directory.path },
+      options,
+    )
   const gate = new VisibilityGate({ consensus, pinLog, ipfs: poolContent, rpc, privateContent, tracker })
   const { bulk } = transport
   const pool = new Pool(

@@ -267,7 +267,8 @@ async function startParts(init: PartsInit, signal: AbortSignal | undefined): Pro
   }
   const onWaiting: CoreStartOptions['onWaiting'] = async (wait, addresses) => {
     await stopAll(untilState.splice(0), logger)
-    await writeRunFile({ api: await startWaitingApi(wait, { ...init, owned: untilState }) }, addresses, untilState)
+    const api = await startWaitingApi(wait, { directory, config: init.config, logger, owned: untilState })
+    await writeRunFile({ api }, addresses, untilState)
     await init.onWaiting?.()
   }
 
@@ -277,7 +278,7 @@ async function startParts(init: PartsInit, signal: AbortSignal | undefined): Pro
     await stopAll(untilState.splice(0), logger)
     signal?.throwIfAborted()
 
-    const { api, local } = await startApis({ ...init, peer, owned })
+    const { api, local } = await startApis({ directory, config: init.config, logger, peer, owned })
     await writeSignInFile(directory, local.api, peer.pageToken)
     owned.push(() => rm(directory.signIn, { force: true }))
     await writeRunFile(local, peer.addresses, owned)

@@ -25,11 +25,25 @@ export class Features {
   readonly #parts: readonly FeatureParts[]
 
   constructor(components: Omit<PeerParts, 'served'>) {
-    const peer = { ...components, served: new ServedVersions(components) }
+    const { cluster, consensus, gate, ipfs, logger, peerId, privateContent, reports, rpc, tracker } = components
+    const served = new ServedVersions(components)
+    const peer: PeerParts = {
+      peerId,
+      consensus,
+      cluster,
+      rpc,
+      ipfs,
+      tracker,
+      reports,
+      privateContent,
+      gate,
+      logger,
+      served,
+    }
     this.#parts = FEATURES.map((feature) => feature.create(peer))
 
     this.routes = this.#parts.flatMap(({ routes }) => routes ?? [])
-    this.workers = [peer.served, ...this.#parts.flatMap(({ workers }) => workers ?? [])]
+    this.workers = [served, ...this.#parts.flatMap(({ workers }) => workers ?? [])]
     this.routing = createPublicRouting(peer, this.#parts)
   }
 

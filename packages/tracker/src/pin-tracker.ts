@@ -97,7 +97,18 @@ export class PinTracker implements Startable {
     const jobs = new Jobs({ changed, consensus, logger, reporter, settings, store, watch })
     const quotas = new QuotaGuard({ consensus, ipfs, logger, settings, stopping, store })
     const attempts = new Attempts({ changed, consensus, ipfs, jobs, quotas, rpc, settings, store, wake, watch })
-    const locator = new ContentLocator({ attempts, consensus, ipfs, jobs, quotas, reports, rpc, settings, store, watch })
+    const locator = new ContentLocator({
+      attempts,
+      consensus,
+      ipfs,
+      jobs,
+      quotas,
+      reports,
+      rpc,
+      settings,
+      store,
+      watch,
+    })
     const writer = new NodeWriter({
       consensus,
       ipfs,

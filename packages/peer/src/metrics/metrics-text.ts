@@ -38,7 +38,7 @@ export interface MetricsComponents {
   readonly recentDepartures: Pick<RecentDepartures, 'read'>
   readonly counters: Counters
   readonly backups: Pick<Backups, 'status'>
-  readonly features?: Pick<Features, 'problems' | 'gauges'>
+  readonly features?: Pick<Features, 'problems' | 'gauges'> | undefined
 }
 
 export interface MetricsInit {
@@ -49,7 +49,10 @@ export interface MetricsInit {
 }
 
 /** The parts of the peer, and the values that need a wait or some work. Null: not known. */
-interface Reading extends MetricsComponents {
+interface Reading extends Pick<
+  MetricsComponents,
+  'allocator' | 'backups' | 'features' | 'ipfsConnections' | 'tracker' | 'watch'
+> {
   readonly init: MetricsInit
   readonly status: ClusterStatus
   readonly pins: { readonly total: number; readonly here: PinCounts } | null
@@ -208,7 +211,22 @@ export async function metricsText(
   ])
 
   const status = withConnections(components.consensus.status(), components.connections)
-  const gauges = gaugesText({ ...components, init, status, pins, health, disk, names, departures })
+  const { allocator, backups, features, ipfsConnections, tracker, watch } = components
+  const gauges = gaugesText({
+    allocator,
+    backups,
+    features,
+    ipfsConnections,
+    tracker,
+    watch,
+    init,
+    status,
+    pins,
+    health,
+    disk,
+    names,
+    departures,
+  })
   return (await Promise.all([gauges, components.counters.text(), processRegistry().metrics()])).join('\n')
 }
 

@@ -14,7 +14,7 @@ import { findRequests, take } from '@pinset/model'
 import type { PoolComponents, PoolMembers } from './members/pool-members.ts'
 import type { Survey } from './members/survey.ts'
 
-export interface PoolContext extends PoolComponents {
+export interface PoolContext extends Omit<PoolComponents, 'allocator' | 'bulk'> {
   readonly members: PoolMembers
   readonly survey: Survey
 }

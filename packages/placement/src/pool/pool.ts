@@ -37,8 +37,12 @@ export class Pool implements Startable {
   readonly #ends: (() => void)[] = []
 
   constructor(components: PoolComponents, self: PeerId) {
-    this.#context = { ...components, members: new PoolMembers(components, self), survey: new Survey(components) }
-    this.parts = this.#context.members.parts
+    const { allocator, bulk, consensus, content, ipfs, logger, privateContent, reports, rpc, tracker, watch } =
+      components
+    const members = new PoolMembers({ allocator, bulk, consensus, content, ipfs, privateContent, rpc, tracker }, self)
+    const survey = new Survey({ consensus, reports, rpc })
+    this.#context = { consensus, content, ipfs, logger, members, privateContent, reports, rpc, survey, tracker, watch }
+    this.parts = members.parts
     this.storedPins = new StoredPins(this.#context)
     this.#oversized = new OversizedPins(this.#context)
   }

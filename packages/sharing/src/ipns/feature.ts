@@ -14,13 +14,13 @@ import { Publisher } from './publisher.ts'
 export const IPNS_FEATURE: Feature = {
   extension: PUBLICATION_EXTENSION,
   create(peer) {
-    const { consensus, peerId } = peer
+    const { cluster, consensus, ipfs, logger, peerId, rpc, served } = peer
     const hasList = (): boolean => [...consensus.all(PUBLICATIONS).values()].some(({ isList }) => isList)
     const list = new ListBuilder(peer, () => hasList() && !consensus.isOnHold())
     const names = new NameProblems(peer, () =>
       [...consensus.all(PUBLICATIONS).values()].filter(({ isList }) => !isList),
     )
-    const publisher = new Publisher({ ...peer, list, names }, peerId)
+    const publisher = new Publisher({ cluster, consensus, ipfs, list, logger, names, rpc, served }, peerId)
     const publications = new Publications(peer, publisher)
 
     return {

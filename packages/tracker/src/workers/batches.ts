@@ -11,9 +11,9 @@ import { setImmediate } from 'node:timers/promises'
 import type { TrackerContext } from '../context.ts'
 import { type BatchSource, desiredOf, type Row, sourceOf } from '../machine/copy-row.ts'
 import type { CopyEvent } from '../machine/transitions.ts'
+import type { ContentLocator } from './content-locator.ts'
 import { BATCH_ROWS, completed, type Job, type Jobs, MISS, type Results } from './jobs.ts'
 import type { QuotaGuard } from './quota-guard.ts'
-import type { ContentLocator } from './content-locator.ts'
 
 interface BatchContext extends Pick<TrackerContext, 'ipfs' | 'logger' | 'settings' | 'store' | 'wake' | 'watch'> {
   readonly jobs: Jobs

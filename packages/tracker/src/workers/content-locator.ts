@@ -14,7 +14,7 @@ import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
 import type { TrackerContext } from '../context.ts'
-import { type Failure, hadCopy, NO_TIMER_MS, type Source } from '../machine/copy-row.ts'
+import { type Failure, hadCopy, NO_TIMER_MS, type FetchSource } from '../machine/copy-row.ts'
 import type { CopyEvent } from '../machine/transitions.ts'
 import { nothingCame } from '../pin-info.ts'
 import type { RowEvent } from '../store/copy-store.ts'

@@ -11,9 +11,9 @@ import type { TrackerContext } from '../context.ts'
 import type { CopyEvent } from '../machine/transitions.ts'
 import type { Task } from '../store/copy-store.ts'
 import { Batches } from './batches.ts'
+import type { ContentLocator } from './content-locator.ts'
 import { BATCH_ROWS, completed, type Job, type Jobs, MISS, postponed, type Results, toFailure } from './jobs.ts'
 import type { QuotaGuard } from './quota-guard.ts'
-import type { ContentLocator } from './content-locator.ts'
 import { waitForUnpins } from './wanted-roots.ts'
 
 interface WriterContext extends Pick<

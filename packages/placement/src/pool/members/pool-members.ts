@@ -42,6 +42,8 @@ export interface PoolComponents extends ImportComponents {
   readonly logger: Logger
 }
 
+type MembersComponents = ImportComponents & Pick<PoolComponents, 'allocator' | 'bulk' | 'consensus' | 'content' | 'rpc'>
+
 export interface UploadOptions extends AbortOptions {
   /** The same for all requests of one upload. */
   readonly uploadId: string
@@ -62,11 +64,11 @@ export class PoolMembers implements Startable {
   readonly self: PeerId
   readonly parts = new UploadParts(ABANDONED_MS)
   readonly plans: PoolPlans
-  readonly #components: PoolComponents
+  readonly #components: MembersComponents
   readonly #protected = new Map<string, ProtectedUpload>()
   readonly #ends: (() => void)[] = []
 
-  constructor(components: PoolComponents, self: PeerId) {
+  constructor(components: MembersComponents, self: PeerId) {
     this.#components = components
     this.self = self
     this.plans = new PoolPlans(components, self)
