@@ -1,5 +1,6 @@
 import type { Consensus, IpfsConnector } from '@pinset/interface'
-import { measurePins, splitList } from '@pinset/members'
+import { measurePins } from '@pinset/members'
+import { splitList } from '@pinset/model'
 
 import type { CopyReports } from '../src/context.ts'
 

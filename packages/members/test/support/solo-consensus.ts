@@ -4,7 +4,12 @@
  *
  * Only what one peer cannot have is simulated: other members, catching up, and snapshots.
  */
-import { OPERATION_VERSION, PinsetConsensus, type PinsetConsensusComponents, type PinsetEvents } from '@pinset/consensus/internal'
+import {
+  OPERATION_VERSION,
+  PinsetConsensus,
+  type PinsetConsensusComponents,
+  type PinsetEvents,
+} from '@pinset/consensus/internal'
 import {
   type AbortOptions,
   type ClusterStatus,

@@ -205,18 +205,18 @@ export class ContentLocator {
     const { settings, store } = this.#context
     const cids = batch.map(({ pin }) => pin.cid)
     const { findings, isCertain } = await this.#askMembers(this.#others(), cids, signal)
-    const locator = await this.#toSources(batch, await this.#addOwnNode(cids, findings, signal), signal)
-    this.#lastSource = locator.find((source) => source?.kind === 'batch')?.node
-    this.#isInAbsentList = batch.length >= LIST_PINS && locator.every((source) => source === undefined)
+    const sources = await this.#toSources(batch, await this.#addOwnNode(cids, findings, signal), signal)
+    this.#lastSource = sources.find((source) => source?.kind === 'batch')?.node
+    this.#isInAbsentList = batch.length >= LIST_PINS && sources.every((source) => source === undefined)
 
-    const hopeless = new Set(batch.filter(({ pin }, at) => locator[at] === undefined && !this.#mayFindOutside(pin)))
+    const hopeless = new Set(batch.filter(({ pin }, at) => sources[at] === undefined && !this.#mayFindOutside(pin)))
     const waiting = hopeless.size === 0 ? 0 : hopeless.size + (await store.countDue('search', settings.concurrency))
     const failure = isCertain && waiting > settings.concurrency ? NOBODY_HAS_IT : undefined
 
     const absent = { kind: 'failed', reason: 'absent', isCertain, maySearch: true } as const
     const failed = { ...absent, maySearch: false, failure }
     return batch.map((job, at) => {
-      if (locator[at] !== undefined) return foundAt(locator[at])
+      if (sources[at] !== undefined) return foundAt(sources[at])
       return hopeless.has(job) ? failed : absent
     })
   }
@@ -340,10 +340,10 @@ export class ContentLocator {
     const outside = batch.map(({ pin }, at) => findings[at] ?? (atOrigins.has(pin) ? ELSEWHERE : undefined))
     const found = members.includes(jobs.peerId) ? await this.#addOwnNode(cids, outside, signal) : outside
 
-    const locator = await this.#toSources(batch, found, signal)
+    const sources = await this.#toSources(batch, found, signal)
     const absent = { kind: 'failed', reason: 'absent', isCertain, maySearch: true } as const
     const events = batch.flatMap(({ pin: { cid }, row: readRow }, at): RowEvent | [] => {
-      if (locator[at] !== undefined) return { cid, readRow, event: foundAt(locator[at]) }
+      if (sources[at] !== undefined) return { cid, readRow, event: foundAt(sources[at]) }
       // A sweep must not read each dormant row twice.
       return readRow.askMs === NO_TIMER_MS && readRow.absence !== 'new' ? [] : { cid, readRow, event: absent }
     })
@@ -352,7 +352,7 @@ export class ContentLocator {
       ...events,
       ...removed.map(({ cid, row }) => ({ cid, readRow: row, event: jobs.begin(undefined) })),
     ])
-    return batch.filter((_, at) => locator[at] !== undefined)
+    return batch.filter((_, at) => sources[at] !== undefined)
   }
 
   /** A question costs a gateway as many requests as the fetch, which is about to come. */
@@ -389,7 +389,7 @@ export class ContentLocator {
     signal: AbortSignal,
   ): Promise<readonly (FetchSource | undefined)[]> {
     const { quotas, rpc } = this.#context
-    const locator = findings.map(
+    const sources = findings.map(
       (each): FetchSource | undefined => each && { kind: 'single', node: each.member?.node, bytes: each.bytes },
     )
     const small = batch.flatMap(({ record, row }, at) => {
@@ -399,7 +399,7 @@ export class ContentLocator {
 
     const areLimited = await quotas.areLimited(small.map(({ record }) => record))
     for (const { at, member, bytes } of small.filter((_, index) => areLimited[index] === false)) {
-      locator[at] = { kind: 'batch', node: member.node, bytes }
+      sources[at] = { kind: 'batch', node: member.node, bytes }
     }
 
     // `measuredBytes` would be too much for a direct pin.
@@ -410,10 +410,10 @@ export class ContentLocator {
 
       for (const [index, { at, member, bytes }] of group.entries()) {
         const measuredBytes = results[index]?.bytes ?? Infinity
-        if (measuredBytes <= SMALL_PIN_BYTES) locator[at] = { kind: 'batch', node: member.node, bytes, measuredBytes }
+        if (measuredBytes <= SMALL_PIN_BYTES) sources[at] = { kind: 'batch', node: member.node, bytes, measuredBytes }
       }
     }
-    return locator
+    return sources
   }
 
   /** Returns as soon as each CID has a source. `isCertain`: all members have responded. */
