@@ -67,7 +67,6 @@ const MAY_NAME_FEATURES = new Set(['sharing', 'endpoints', 'client', 'cli', 'das
  * - They read `/ipns/` paths, resolve them, and send a signed record to the DHT. So the word IPNS alone is no feature
  *   above `consensus`.
  * - The public gateway serves a _website_ for a host name, `/ipns/` and `/routing/v1`, from its `ports.ts`.
- * - `cluster` asks which versions are _generated_. Today, only those of public lists are.
  * - The verb _follow_ and the _follower_ of Raft are other things than a follow.
  */
 const FEATURES = [

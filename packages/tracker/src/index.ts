@@ -3,6 +3,7 @@
  *
  * @module `@pinset/tracker`
  */
+
+export { MAX_CHANGED_PINS } from './changed-pins.ts'
 export { PinTracker } from './pin-tracker.ts'
 export { keptByKubo } from './workers/node-writer.ts'
-export { MAX_CHANGED_PINS } from './changed-pins.ts'

@@ -1,5 +1,5 @@
 /**
- * Chooses the old versions of a name, and gives them a successor. `release/old-versions.ts` removes them later.
+ * Chooses the old versions of a name, and gives them a successor. `old-versions.ts` removes them later.
  *
  * A successor is always a complete version with a later date. So the newest complete version never gets one.
  */
