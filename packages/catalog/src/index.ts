@@ -7,7 +7,15 @@
 // Checks and limits of a write
 export { parseGivenPeerId } from './checks/given-peer-id.ts'
 export { checkReservedOwners } from './checks/reserved-owners.ts'
-export { checkCid, checkExpiry, checkPinOptions, checkReplication, checkText, isOrigin, validatePinRequest } from './checks/validate-pin.ts'
+export {
+  checkCid,
+  checkExpiry,
+  checkPinOptions,
+  checkReplication,
+  checkText,
+  isOrigin,
+  validatePinRequest,
+} from './checks/validate-pin.ts'
 export { LogReserve } from './writes/log-reserve.ts'
 export { WriteThrottle } from './writes/write-throttle.ts'
 

@@ -3,8 +3,8 @@
  * part of the pinset, a round lists all pins instead, which costs much less for each pin.
  */
 import { PIN_STATUS } from '@pinset/endpoints'
-import { CHECK_THE_CID, type GlobalPinInfo, NO_ERROR, ROUTING_IS_OFF, UNNAMED } from '@pinset/interface'
-import { cidText, countCopies, countProgress, countText, isAllocatedTo } from '@pinset/model'
+import { type GlobalPinInfo, NO_ERROR, UNNAMED } from '@pinset/interface'
+import { CHECK_THE_CID, cidText, countCopies, countProgress, countText, isAllocatedTo, ROUTING_IS_OFF } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
 

@@ -1,5 +1,5 @@
 import { type Block, carHeader, carSection } from '@pinset/dag'
-import { DOES_NOT_FIT, NoLeaderError } from '@pinset/interface'
+import { NoLeaderError } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { sha256 } from 'multiformats/hashes/sha2'
 import { execFileSync } from 'node:child_process'
@@ -18,6 +18,7 @@ import { cidOf, jsonLines, type Ran, startPeer } from '../../../test/support/pee
 import { fail, override, recordAllCalls } from '../../../test/support/peers/overrides.ts'
 import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 import { isRoot, isWindows } from '../../../test/support/tools.ts'
+import { DOES_NOT_FIT } from '../../tracker/src/workers/attempts.ts'
 import { against, withoutRoot } from './cli-fixture.ts'
 
 // See `withoutRoot`.

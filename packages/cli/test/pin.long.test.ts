@@ -1,4 +1,4 @@
-import { ROUTING_IS_OFF } from '@pinset/interface'
+import { ROUTING_IS_OFF } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { beforeEach, describe, expect, it } from 'vitest'
 

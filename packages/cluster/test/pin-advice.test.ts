@@ -1,4 +1,6 @@
-import { CHECK_THE_CID, type GlobalPinInfo, OVER_QUOTA, type PinInfo } from '@pinset/interface'
+import type { GlobalPinInfo, PinInfo } from '@pinset/interface'
+import { CHECK_THE_CID } from '@pinset/model'
+import { OVER_QUOTA } from '@pinset/tracker'
 import { describe, expect, it } from 'vitest'
 
 import { withAdvice } from '../src/status/pin-advice.ts'

@@ -79,14 +79,6 @@ export interface NewUser extends Pick<User, 'name' | 'scope' | 'expireAtMs' | 'v
   readonly owner?: string | undefined
 }
 
-/** A user as all peers store it. */
-export interface StoredUser extends User {
-  /** SHA-256 of the token. */
-  readonly tokenHash: Uint8Array
-  /** The token is the scrypt hash of a password with this salt. Null: the token is random. */
-  readonly passwordSalt: Uint8Array | null
-}
-
 /** The length of the id of a token. The id is the beginning of the hash of the token, and is not secret. */
 export const TOKEN_ID_BYTES = 9
 

@@ -6,13 +6,42 @@
 
 // Calls between members
 export { askMember, askMembers, failureText, type MemberResponse } from './calls/ask-members.ts'
-export { canKeepCopies, type CheckRequest, type CopyStatus, INFO, MAX_CIDS_PER_REQUEST, MAX_UNFINISHED, OPEN_COPIES, type OpenCopies, type OpenCopiesRequest, type OpenCopy, OVERLAP, type PeerResponse, PIN_INFO, type PinInfoResponse, SMALL_PIN_BYTES, STAT, STATUS, type StatusRequest, UNFINISHED, UNTIL_DONE, VERIFY_COPIES, word } from './calls/methods.ts'
+export {
+  canKeepCopies,
+  type CheckRequest,
+  type CopyStatus,
+  INFO,
+  MAX_CIDS_PER_REQUEST,
+  MAX_UNFINISHED,
+  OPEN_COPIES,
+  type OpenCopies,
+  type OpenCopiesRequest,
+  type OpenCopy,
+  OVERLAP,
+  type PeerResponse,
+  PIN_INFO,
+  type PinInfoResponse,
+  SMALL_PIN_BYTES,
+  STAT,
+  STATUS,
+  type StatusRequest,
+  UNFINISHED,
+  UNTIL_DONE,
+  VERIFY_COPIES,
+  word,
+} from './calls/methods.ts'
 export { QuickPoll } from './calls/quick-poll.ts'
 export { mergeUnfinished, UnfinishedPins } from './calls/unfinished-pins.ts'
 
 // The copies of members
 export { askOverlap, askStat, askStatus, hasContent, type MemberResults } from './copies/member-copies.ts'
-export { beginRelease, type Dependency, type Release, verifyCopies, type VerifyCopiesComponents } from './copies/verify-copies.ts'
+export {
+  beginRelease,
+  type Dependency,
+  type Release,
+  verifyCopies,
+  type VerifyCopiesComponents,
+} from './copies/verify-copies.ts'
 
 // The reports of members
 export { type ConnectionSource, hasQuorumWithout, withConnections } from './reports/connections.ts'

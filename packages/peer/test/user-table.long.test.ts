@@ -1,8 +1,8 @@
 import { changesToEvents } from '@pinset/consensus/internal'
-import type { QuotaChange, StoredUser } from '@pinset/interface'
+import type { QuotaChange } from '@pinset/interface'
+import { hash } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
 
-import { userOf } from '../../consensus/test/fakes/samples.ts'
 import {
   ConsensusCluster,
   type ConsensusPeer,
@@ -10,8 +10,22 @@ import {
   until,
 } from '../../consensus/test/support/consensus-cluster.ts'
 import { DOMAIN_EXTENSION, type DomainChange, DOMAINS } from '../../sharing/src/domains/domain-table.ts'
-import { findByTokenId, USER_EXTENSION, type UserChange, USERS } from '../src/auth/user-table.ts'
+import { findByTokenId, type StoredUser, USER_EXTENSION, type UserChange, USERS } from '../src/auth/user-table.ts'
 import { EXTENSIONS } from '../src/extensions.ts'
+
+function userOf(name: string, options: Partial<StoredUser> = {}): StoredUser {
+  const tokenHash = new Uint8Array(hash('sha256', name, 'buffer'))
+  return {
+    name,
+    tokenHash,
+    scope: 'pin',
+    owner: name,
+    passwordSalt: null,
+    createdMs: 1_700_000_000_000,
+    expireAtMs: null,
+    ...options,
+  }
+}
 
 function adding(user: StoredUser, quota: QuotaChange = {}, expired: readonly string[] = []): UserChange {
   return { kind: 'add-user', user, quota, expired }

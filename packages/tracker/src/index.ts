@@ -7,3 +7,4 @@
 export { MAX_CHANGED_PINS } from './changed-pins.ts'
 export { PinTracker } from './pin-tracker.ts'
 export { keptByKubo } from './workers/node-writer.ts'
+export { OVER_QUOTA } from './workers/quota-guard.ts'

@@ -1,4 +1,4 @@
-import { IpfsError, OVER_QUOTA, type Pin } from '@pinset/interface'
+import { IpfsError, type Pin } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { raceSignal } from 'race-signal'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
@@ -8,6 +8,7 @@ import { memberOf, pinOf } from '../../members/test/support/samples.ts'
 import { stepOf } from '../src/machine/copy-row.ts'
 import { CopyStore } from '../src/store/copy-store.ts'
 import { CopyTable } from '../src/store/copy-table.ts'
+import { OVER_QUOTA } from '../src/workers/quota-guard.ts'
 import {
   becomes,
   consensus,

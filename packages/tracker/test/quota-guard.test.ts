@@ -1,7 +1,8 @@
-import { OVER_QUOTA, type Pin } from '@pinset/interface'
+import type { Pin } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { pinOf } from '../../members/test/support/samples.ts'
+import { OVER_QUOTA } from '../src/workers/quota-guard.ts'
 import {
   becomes,
   consensus,

@@ -1,7 +1,7 @@
 /** Tells people when a pin is not what they may expect. */
 import type { DomainStatus, ListedRequest } from '@pinset/client'
-import { ALL_PEERS, type GlobalPinInfo, type OwnedName, type Pin, ROUTING_IS_OFF, UNNAMED } from '@pinset/interface'
-import { awaitsProvenance, visibilityOf } from '@pinset/model'
+import { ALL_PEERS, type GlobalPinInfo, type OwnedName, type Pin, UNNAMED } from '@pinset/interface'
+import { awaitsProvenance, ROUTING_IS_OFF, visibilityOf } from '@pinset/model'
 
 import type { Context } from '../context.ts'
 import type { PinFlags } from '../options/arguments.ts'

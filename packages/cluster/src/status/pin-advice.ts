@@ -3,15 +3,9 @@
  * facts, because the cause is often on another member. No advice makes content public.
  */
 import { IDENTITY } from '@pinset/dag'
-import {
-  CHECK_THE_CID,
-  type GlobalPinInfo,
-  OVER_QUOTA,
-  type PeerId,
-  type PinInfo,
-  ROUTING_IS_OFF,
-} from '@pinset/interface'
-import { FETCHING_STATUSES, nameOf } from '@pinset/model'
+import type { GlobalPinInfo, PeerId, PinInfo } from '@pinset/interface'
+import { CHECK_THE_CID, FETCHING_STATUSES, nameOf, ROUTING_IS_OFF } from '@pinset/model'
+import { OVER_QUOTA } from '@pinset/tracker'
 
 const ADD_AGAIN = 'add the same files again with `pinset add`'
 

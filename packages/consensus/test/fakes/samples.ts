@@ -1,5 +1,5 @@
 /** Pins, users and commands for tests. */
-import { DEFAULT_PIN_OPTIONS, type PeerId, type Pin, type StoredUser } from '@pinset/interface'
+import { DEFAULT_PIN_OPTIONS, type PeerId, type Pin } from '@pinset/interface'
 import { toPlacement } from '@pinset/model'
 import type { Entry } from '@pinset/raft'
 import { CID } from 'multiformats/cid'
@@ -53,20 +53,6 @@ export function pinOf(
 /** A request as it is in an operation. */
 export function loggedOf(number: number, options: Partial<LoggedRequest> = {}): LoggedRequest {
   return { ...toLoggedRequest({ ...DEFAULT_PIN_OPTIONS, cid: cidOf(number), createdMs: START_MS }), ...options }
-}
-
-export function userOf(name: string, options: Partial<StoredUser> = {}): StoredUser {
-  const tokenHash = new Uint8Array(hash('sha256', name, 'buffer'))
-  return {
-    name,
-    tokenHash,
-    scope: 'pin',
-    owner: name,
-    passwordSalt: null,
-    createdMs: START_MS,
-    expireAtMs: null,
-    ...options,
-  }
 }
 
 export function envelope(

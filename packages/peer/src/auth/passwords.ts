@@ -6,10 +6,11 @@
  * state costs one scrypt.
  */
 import { Shares } from '@pinset/api'
-import { OverloadedError, type StoredUser } from '@pinset/interface'
+import { OverloadedError } from '@pinset/interface'
 import { hash, randomBytes, scrypt, timingSafeEqual } from 'node:crypto'
 
 import { createToken, hashOf, TOKEN_BYTES } from './tokens.ts'
+import type { StoredUser } from './user-table.ts'
 
 /** One of the settings in OWASP's Password Storage Cheat Sheet: 16 MiB, about 0.2 s. Stored hashes depend on it. */
 const SCRYPT = { N: 2 ** 14, r: 8, p: 5 }

@@ -7,7 +7,7 @@ import {
   refused,
   setQuota,
 } from '@pinset/consensus/internal'
-import { type ChangeOutcome, type StoredUser, TOKEN_ID_BYTES, USER_LIMITS } from '@pinset/interface'
+import { type ChangeOutcome, TOKEN_ID_BYTES, type User, USER_LIMITS } from '@pinset/interface'
 import { bytesKey } from '@pinset/model'
 import { createCodec, field, type ValueOf } from '@pinset/protocol'
 import type { ApplyContext, Table } from '@pinset/replica'
@@ -15,6 +15,14 @@ import { logField } from '@pinset/replica/internal'
 import * as z from 'zod'
 
 import { pinset as pb } from '../../generated/messages.js'
+
+/** A user as all peers store it. */
+export interface StoredUser extends User {
+  /** SHA-256 of the token. */
+  readonly tokenHash: Uint8Array
+  /** The token is the scrypt hash of a password with this salt. Null: the token is random. */
+  readonly passwordSalt: Uint8Array | null
+}
 
 const { hash, timeMs } = logField
 const name = field.text({ min: 1, max: USER_LIMITS.maxNameBytes })

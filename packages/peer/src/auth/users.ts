@@ -19,7 +19,6 @@ import {
   type QuotaChange,
   RefusedError,
   SCOPES,
-  type StoredUser,
   TOKEN_ID_BYTES,
   type UnappliedEntries,
   type User,
@@ -33,7 +32,7 @@ import { timingSafeEqual } from 'node:crypto'
 import { type DataDirectory, tryReadFile, writeFileAtomic } from '../repo/data-directory.ts'
 import { hashNewPassword, PasswordChecker } from './passwords.ts'
 import { createPageToken, createToken, hashOf, TOKEN } from './tokens.ts'
-import { findByTokenId, USER_EXTENSION, USERS } from './user-table.ts'
+import { findByTokenId, type StoredUser, USER_EXTENSION, USERS } from './user-table.ts'
 
 /**
  * Nobody has the token of this user. The secret of the cluster cannot be the key for signed URLs, because invitations

@@ -4,7 +4,6 @@
  */
 import {
   type CompleteCopy,
-  DOES_NOT_FIT,
   type ExpectedSize,
   type FetchedPin,
   NoSpaceError,
@@ -34,6 +33,9 @@ import { rowKey } from '../store/copy-table.ts'
 import { completed, type Job, type Jobs, toFailure } from './jobs.ts'
 import type { Fetch, QuotaGuard } from './quota-guard.ts'
 import { waitForUnpins } from './wanted-roots.ts'
+
+/** The error of a pin begins with this text if the peer has no space for it. */
+export const DOES_NOT_FIT = 'The pin does not fit on this peer.'
 
 interface AttemptsContext extends Pick<
   TrackerContext,

@@ -8,7 +8,6 @@
  */
 import {
   type CompleteCopy,
-  OVER_QUOTA,
   type Pin,
   type PinRecord,
   type PinsetView,
@@ -21,6 +20,13 @@ import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
 import type { TrackerContext } from '../context.ts'
+
+/**
+ * The error of a pin of unknown size that fits into the quota of none of its owners. It names no owner, because all
+ * owners of the CID see it.
+ */
+export const OVER_QUOTA =
+  'The pin does not fit into the quota of its owner. Remove pins, or ask an administrator for a larger quota. Then the pin continues by itself.'
 
 type QuotaContext = Pick<TrackerContext, 'consensus' | 'ipfs' | 'logger' | 'settings' | 'stopping' | 'store'>
 

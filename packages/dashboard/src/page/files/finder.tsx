@@ -1,6 +1,5 @@
 /** Finds pins, and pins a CID that was pasted. */
-import { ROUTING_IS_OFF } from '@pinset/interface'
-import { parseContentAddress } from '@pinset/model'
+import { parseContentAddress, ROUTING_IS_OFF } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 

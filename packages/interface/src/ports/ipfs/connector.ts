@@ -39,23 +39,6 @@ export const MAX_GARBAGE_LISTED = 1000
 /** The greatest number of ids that `IpfsConnector.neighbours` returns. */
 export const MAX_NEIGHBOURS_LISTED = 1000
 
-/** The advice for a public pin without origins, whose content no member has ever had. */
-export const CHECK_THE_CID = 'Check the CID, or name a node that has the content: `pinset pin add CID --origin ADDRESS`'
-
-/** Replaces `CHECK_THE_CID` on a peer without routing. */
-export const ROUTING_IS_OFF =
-  'Routing is off, so this peer does not search the IPFS network. Run `pinset config ipfs.routing default` and restart the peer, or name a node that has the content: `pinset pin add CID --origin ADDRESS`'
-
-/** The error of a pin begins with this text if the peer has no space for it. */
-export const DOES_NOT_FIT = 'The pin does not fit on this peer.'
-
-/**
- * The error of a pin of unknown size that fits into the quota of none of its owners. It names no owner, because all
- * owners of the CID see it.
- */
-export const OVER_QUOTA =
-  'The pin does not fit into the quota of its owner. Remove pins, or ask an administrator for a larger quota. Then the pin continues by itself.'
-
 /** The verified record of an IPNS key. */
 export interface NameRecord {
   /** In the form `k51…`. */

@@ -3,7 +3,6 @@ import { CidSet, dagKey, DagWalk, type GetBlock, storedLinks } from '@pinset/dag
 import {
   ADMIN_OWNER,
   NoSpaceError,
-  OVER_QUOTA,
   type Pin,
   type PinRecord,
   QuotaExceededError,
@@ -23,6 +22,7 @@ import {
   take,
 } from '@pinset/model'
 import { Worker } from '@pinset/resources'
+import { OVER_QUOTA } from '@pinset/tracker'
 import { decodeNode } from '@pinset/unixfs'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
