@@ -16,7 +16,7 @@ import { listStatuses } from './status/pin-status.ts'
 
 type PinsComponents = Pick<
   ClusterComponents,
-  'consensus' | 'content' | 'ipfs' | 'privateContent' | 'reports' | 'rpc' | 'watch'
+  'consensus' | 'content' | 'ipfs' | 'logger' | 'privateContent' | 'reports' | 'rpc' | 'watch'
 >
 type Selection = AbortOptions & { readonly local?: boolean | undefined }
 

@@ -209,7 +209,7 @@ describe('movePinsAway', () => {
     const peers = consensus.members.flatMap(({ peerId, name }) => {
       const status = peerId === leader.peerId ? 'pin_error' : peerId === leaving.peerId ? ownStatus : 'pinned'
       const error = status === 'pin_error' ? 'no room' : ''
-      return statusOf(status, 1, peerId).map((info) => ({ ...info, peerId, peerName: name, error }))
+      return statusOf(status, 1, peerId).map((info) => ({ ...info, peerId, peerName: name, error, priorityPin: false }))
     })
     failedPins.push({ cid: pin.cid, name: '', allocations: [], origins: [], createdMs: 1, metadata: {}, peers })
 
