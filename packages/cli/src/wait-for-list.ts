@@ -4,7 +4,15 @@
  */
 import { PIN_STATUS } from '@pinset/endpoints'
 import { type GlobalPinInfo, NO_ERROR, UNNAMED } from '@pinset/interface'
-import { CHECK_THE_CID, cidText, countCopies, countProgress, countText, isAllocatedTo, ROUTING_IS_OFF } from '@pinset/model'
+import {
+  CHECK_THE_CID,
+  cidText,
+  countCopies,
+  countProgress,
+  countText,
+  isAllocatedTo,
+  ROUTING_IS_OFF,
+} from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
 

@@ -11,7 +11,15 @@ import {
   unpinAfter,
   type VersionComponents,
 } from '@pinset/catalog'
-import { type Cluster, type ClusterVersions, type Consensus, DEFAULT_FACTOR, InvalidRequestError, type PeerId, RefusedError } from '@pinset/interface'
+import {
+  type Cluster,
+  type ClusterVersions,
+  type Consensus,
+  DEFAULT_FACTOR,
+  InvalidRequestError,
+  type PeerId,
+  RefusedError,
+} from '@pinset/interface'
 import { countText, nameOf } from '@pinset/model'
 
 import type { ClusterComponents } from './components.ts'

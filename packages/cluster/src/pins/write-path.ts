@@ -9,7 +9,21 @@ import {
   WriteThrottle,
 } from '@pinset/catalog'
 import { IDENTITY, RAW } from '@pinset/dag'
-import { type AbortOptions, ADMIN_OWNER, type Consensus, type GateOptions, IncompleteDagError, type PeerId, type PinListOptions, type PinLog, type PinRequest, QUOTA_REFUSALS, QuotaExceededError, RefusedError, type StoredContent } from '@pinset/interface'
+import {
+  type AbortOptions,
+  ADMIN_OWNER,
+  type Consensus,
+  type GateOptions,
+  IncompleteDagError,
+  type PeerId,
+  type PinListOptions,
+  type PinLog,
+  type PinRequest,
+  QUOTA_REFUSALS,
+  QuotaExceededError,
+  RefusedError,
+  type StoredContent,
+} from '@pinset/interface'
 import { bytesText, isReservedOwner, usageText } from '@pinset/model'
 
 import type { ClusterComponents } from '../components.ts'
@@ -136,7 +150,9 @@ async function withSize(
 function withInlineSize<Request extends PinRequest>(request: Request): Request {
   const { cid, bytes, holders, owner = ADMIN_OWNER } = request
   if (cid.multihash.code !== IDENTITY || cid.code !== RAW) return request
-  return bytes === undefined && holders === undefined && owner === ADMIN_OWNER ? { ...request, bytes: cid.multihash.size } : request
+  return bytes === undefined && holders === undefined && owner === ADMIN_OWNER
+    ? { ...request, bytes: cid.multihash.size }
+    : request
 }
 
 /**
