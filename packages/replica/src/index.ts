@@ -17,7 +17,6 @@ export type {
   Diagnosis,
   DiagnosisCode,
   Emitter,
-  IndexKey,
   Invitation,
   LeaderTask,
   LogFields,

@@ -1,5 +1,5 @@
 /** What a program gives to a `Replica`: its commands, its tables, and how a command changes them. */
-import type { IndexKey, Membership } from '@pinset/interface'
+import type { Membership } from '@pinset/interface'
 
 /** The key of a row, with at most 1 KiB. A text means its bytes in UTF-8. Rows are sorted by these bytes. */
 export type Key = string | Uint8Array
@@ -30,11 +30,6 @@ export interface Table<Value> {
    */
   readonly indexes?: Readonly<Record<string, TableIndex<Value>>>
   /**
-   * Index entries with a layout of your own, which only `@pinset/replica/internal` can read. No two rows may have the
-   * same entry. Most programs use `indexes`.
-   */
-  indexKeys?(value: Value): readonly IndexKey[]
-  /**
    * Keep all rows in memory too, for `Replica.all`. Their keys must be texts. Each change and each call copies the
    * map, so keep the table small.
    *
@@ -54,14 +49,6 @@ export interface Table<Value> {
    * @default false
    */
   readonly survivesRollback?: boolean
-  /**
-   * For an `unchecked` machine: keep the value of `Rows.set`, and encode it only when it is written. But
-   * `decode(encode(value))` must equal `value`, or the peers read different values. And if `encode` throws, the peers
-   * halt only after the command has succeeded.
-   *
-   * @default false
-   */
-  readonly encodeLater?: boolean
 }
 
 /** Names a row. */
@@ -156,8 +143,6 @@ export interface StateMachine<Command, Outcome> {
    * @default false
    */
   readonly unchecked?: boolean
-  /** For an `unchecked` machine: whether `apply` is checked for this command anyway. */
-  needsChecks?(command: Command): boolean
   /** Returns a new buffer of at most 32 KiB. Throw to refuse an invalid command. */
   encode(command: Command): Uint8Array
   /**

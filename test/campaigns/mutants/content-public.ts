@@ -71,7 +71,7 @@ export const publicMutants: readonly Mutant[] = [
   },
   {
     id: 'content-public-first-block-publishes-all',
-    file: 'packages/consensus/src/machine/pin-table.ts',
+    file: 'packages/consensus/src/machine/pin-checks.ts',
     find: 'row !== undefined && publishesMore(',
     replace: 'false && publishesMore(',
     harm: 'A private upload becomes public, because its first block has a public pin.',
@@ -119,7 +119,7 @@ export const publicMutants: readonly Mutant[] = [
   },
   {
     id: 'content-public-direct-pin-publishes-private-pin',
-    file: 'packages/consensus/src/machine/pin-table.ts',
+    file: 'packages/consensus/src/machine/pin-checks.ts',
     find: 'row !== undefined && publishesPart(',
     replace: 'false && publishesPart(',
     harm: 'A public direct pin publishes all files of a private pin.',

@@ -31,7 +31,7 @@ export const shardMutants: readonly Mutant[] = [
   },
   {
     id: 'content-shard-lacks-peers',
-    file: `${machine}/pin-table.ts`,
+    file: `${machine}/pin-checks.ts`,
     find: 'needsMore && changes.some(lacksPeers)',
     replace: '!needsMore && changes.some(lacksPeers)',
     harm: 'A request for more copies succeeds, but the shards get no further peers.',

@@ -1,5 +1,5 @@
 /** What is left after a loss or a halt. */
-import { recoverReplica, restoreReplica, StoppedError, type Table } from '@pinset/replica'
+import { recoverReplica, restoreReplica, StoppedError } from '@pinset/replica'
 import { cpSync, globSync, readFileSync, writeFileSync } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
@@ -118,7 +118,7 @@ describe('a backup', () => {
       if (account.balance < 0) throw new Error('a wrong sum')
       return ACCOUNTS.encode(account)
     }
-    const table: Table<Account> = { ...ACCOUNTS, encodeLater: true, encode }
+    const table = { ...ACCOUNTS, encodeLater: true, encode }
     const machine = { ...bankOn(table), unchecked: true }
     const [host] = await startVoters(machine)
     await host.node.propose(ONE)

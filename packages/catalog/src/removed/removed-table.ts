@@ -7,7 +7,8 @@
 import { type Extension, type SizedRequest, sizedRequestCodec } from '@pinset/consensus/internal'
 import { INTERNAL_OWNER } from '@pinset/interface'
 import { createCodec, field, type ValueOf } from '@pinset/protocol'
-import type { ApplyContext, Rows, Table } from '@pinset/replica'
+import type { ApplyContext, Rows } from '@pinset/replica'
+import type { TunedTable } from '@pinset/replica/internal'
 import * as z from 'zod'
 
 import { pinset as pb } from '../../generated/messages.js'
@@ -37,9 +38,9 @@ export type Batch = ValueOf<typeof batchRow>
 type Queue = ValueOf<typeof queueRow>
 
 /** See `batchKey`. */
-export const BATCHES: Table<Batch> = { name: 'removed', encodeLater: true, ...batchRow }
+export const BATCHES: TunedTable<Batch> = { name: 'removed', encodeLater: true, ...batchRow }
 /** By owner. An empty queue has no row. */
-export const QUEUES: Table<Queue> = { name: 'removed-queue', encodeLater: true, ...queueRow }
+export const QUEUES: TunedTable<Queue> = { name: 'removed-queue', encodeLater: true, ...queueRow }
 
 export const REMOVED_EXTENSION: Extension<ValueOf<typeof forget>> = {
   name: 'removed',

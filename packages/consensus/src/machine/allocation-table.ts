@@ -4,7 +4,8 @@
  */
 import type { AllocationSum, Pin } from '@pinset/interface'
 import { createCodec, field, pb } from '@pinset/protocol'
-import type { Rows, Table } from '@pinset/replica'
+import type { Rows } from '@pinset/replica'
+import type { TunedTable } from '@pinset/replica/internal'
 import { hash } from 'node:crypto'
 import * as z from 'zod'
 
@@ -18,7 +19,7 @@ const allocationRow = createCodec(
 )
 
 /** By `ownerPrefix` and a hash of the allocations. */
-export const ALLOCATIONS: Table<AllocationSum> = { name: 'allocation', encodeLater: true, ...allocationRow }
+export const ALLOCATIONS: TunedTable<AllocationSum> = { name: 'allocation', encodeLater: true, ...allocationRow }
 
 /** The beginning of all keys of this owner, and of no other key. */
 export function ownerPrefix(owner: string): string {

@@ -2,7 +2,8 @@
 import { type AppliedChange, type PinRequest, RefusedError } from '@pinset/interface'
 import { allocationsOf, shardsOf } from '@pinset/model'
 import { neededExtensionVersion, neededVersion } from '@pinset/protocol'
-import type { PrepareContext, StateMachine } from '@pinset/replica'
+import type { PrepareContext } from '@pinset/replica'
+import type { TunedMachine } from '@pinset/replica/internal'
 import type { CID } from 'multiformats/cid'
 
 import { commandCodec, listCids, type PinsetCommand } from '../codec/command-codec.ts'
@@ -43,7 +44,7 @@ interface PinsetMachineOptions {
 const TABLES = [PINS, DEFAULTS, TOTALS, NAMES, LISTED_NAMES, SETTINGS, OWNERS, ALLOCATIONS, ...PIN_KEYS.tables]
 
 /** @throws {TypeError} when two extensions or two tables have the same name. */
-export function createPinsetMachine(options: PinsetMachineOptions = {}): StateMachine<PinsetCommand, CommandOutcome> {
+export function createPinsetMachine(options: PinsetMachineOptions = {}): TunedMachine<PinsetCommand, CommandOutcome> {
   const { extensions = [], onChange = () => {} } = options
   const tables = [...TABLES, ...extensions.flatMap((each) => each.tables)]
   checkUnique('extensions', extensions)

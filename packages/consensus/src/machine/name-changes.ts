@@ -6,7 +6,7 @@ import type { OwnedName } from '@pinset/interface'
 import { nameKey } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import type { ApplyContext, Rows, Table } from '@pinset/replica'
-import { logField } from '@pinset/replica/internal'
+import { logField, type TunedTable } from '@pinset/replica/internal'
 import { crc32 } from 'node:zlib'
 import * as z from 'zod'
 
@@ -39,7 +39,7 @@ type ListsRow = ValueOf<typeof listsRow>
 const NO_LISTS: ListsRow = { lists: [], forgottenIndex: 0 }
 
 /** Has one row, with the names of the latest lists. A write to `NAMES` for each line would slow imports down. */
-export const LISTED_NAMES: Table<ListsRow> = { name: 'listed-names', encodeLater: true, ...listsRow }
+export const LISTED_NAMES: TunedTable<ListsRow> = { name: 'listed-names', encodeLater: true, ...listsRow }
 
 export function hashName(name: OwnedName): number {
   return crc32(nameKey(name)) & 0xff_ff

@@ -2,8 +2,8 @@
 import { CorruptError, type OwnerUsage, type Pin, type PinRecord, type QuotaChange } from '@pinset/interface'
 import { allocationsOf, ownedBy } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
-import type { Rows, Table } from '@pinset/replica'
-import { logField } from '@pinset/replica/internal'
+import type { Rows } from '@pinset/replica'
+import { logField, type TunedTable } from '@pinset/replica/internal'
 import * as z from 'zod'
 
 import { countAllocation } from './allocation-table.ts'
@@ -47,7 +47,7 @@ const MAX_AHEAD_MS = 10_000
 const FREE_METADATA_BYTES = 500
 
 /** By owner. The empty owner means the administrators. */
-export const OWNERS: Table<OwnerRow> = {
+export const OWNERS: TunedTable<OwnerRow> = {
   name: 'owner',
   encodeLater: true,
   ...ownerRow,

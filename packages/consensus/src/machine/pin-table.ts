@@ -1,89 +1,35 @@
 /** Adds, changes and removes pin requests. A CID has a row exactly while it has a request. */
 import {
-  ADMIN_OWNER,
-  ALL_PEERS,
   type AppliedChange,
   type ChangeOutcome,
-  MAX_ROW_BYTES,
-  NOT_PINNED_INDEX,
   type PinOutcome,
   type PinRecord,
-  REQUEST_LIMITS,
   SHARD_OWNER,
   type StoredRequest,
   type UnpinOutcome,
 } from '@pinset/interface'
-import {
-  awaitsProvenance,
-  cidOfRequestId,
-  isRemovalOutdated,
-  mergeRequests,
-  ownedBy,
-  requestIdOf,
-  rootsOfShard,
-  sumBy,
-} from '@pinset/model'
-import { createCodec, field, pb } from '@pinset/protocol'
-import type { ApplyContext, Table } from '@pinset/replica'
-import { logField } from '@pinset/replica/internal'
+import { cidOfRequestId, isRemovalOutdated, mergeRequests, ownedBy, requestIdOf, rootsOfShard } from '@pinset/model'
+import type { ApplyContext } from '@pinset/replica'
+import { logField, type TunedTable } from '@pinset/replica/internal'
 import type { CID } from 'multiformats/cid'
-import * as z from 'zod'
 
 import type { PinsetCommand } from '../codec/command-codec.ts'
-import { cids } from '../codec/fields.ts'
-import { allocations, encodeRequest, rowRequest, size, type SizedRequest } from '../codec/pin-codec.ts'
+import { encodeRequest, type SizedRequest } from '../codec/pin-codec.ts'
 import type { LoggedRequest, LoggedUpdate, Removal, Rename } from '../codec/pin-codec.ts'
 import { NameWriter } from './name-table.ts'
-import { countUsage, findQuotaRefusal, nextCreatedMs } from './owner-table.ts'
+import { countUsage, nextCreatedMs } from './owner-table.ts'
+import { CHANGE_CHECKS, findFailure, REQUEST_CHECKS } from './pin-checks.ts'
 import { listIndexKeys } from './pin-index.ts'
-import {
-  type PinRow,
-  publishesMore,
-  publishesPart,
-  recordOfRow,
-  replacedBy,
-  requestToStore,
-  selectedBy,
-} from './pin-row.ts'
+import { decodePinRow, encodePinRow, isTooLarge } from './pin-row-codec.ts'
+import { type PinRow, recordOfRow, replacedBy, requestToStore, selectedBy } from './pin-row.ts'
 import { withoutRequests, withProvenance, withRequest, withShards, withUpdate } from './pin-row.ts'
 import { REFUSALS, refused } from './refusals.ts'
-import { chooseShards, lacksPeers, planShardChanges, type ShardChange } from './shard-rows.ts'
+import { chooseShards, planShardChanges, type ShardChange } from './shard-rows.ts'
 import { countPin, noteShardChange } from './totals.ts'
 import { VersionCounter } from './version-counter.ts'
 
-/** A report adds one field to a request, and perhaps one byte to its length. */
-const REPORT_BYTES = 4
-
-const requests = field.list(rowRequest, MAX_ROW_BYTES).refine(({ length }) => length > 0, 'none')
-const pinRow = createCodec(
-  'pin row',
-  pb.PinRow,
-  z.object({
-    cid: field.cid,
-    requests,
-    allocations,
-    bytes: size,
-    shards: cids,
-    modifiedIndex: field.int({ min: 1 }),
-    createdIndex: logField.index,
-  }),
-)
-
-function encodePinRow(row: PinRow): Uint8Array {
-  const { requests, allocations, bytes, modifiedIndex, createdIndex = 0, shards = [] } = row
-  const { cid } = requests[0] as StoredRequest
-  return pinRow.encode({ cid, requests, allocations, bytes, shards, modifiedIndex, createdIndex })
-}
-
-/** @throws {CorruptError} when the bytes are no row of a pin. */
-function decodePinRow(value: Uint8Array): PinRow {
-  const { cid, requests, allocations, bytes, shards, modifiedIndex, createdIndex } = pinRow.decode(value)
-  const row = { requests: requests.map((request) => ({ ...request, cid })), allocations, bytes, modifiedIndex }
-  return withShards(createdIndex === 0 ? row : { ...row, createdIndex }, shards.length === 0 ? undefined : shards)
-}
-
 /** By the bytes of the CID. So CIDv0 and CIDv1 of the same content are different pins. */
-export const PINS: Table<PinRow> = {
+export const PINS: TunedTable<PinRow> = {
   name: 'pin',
   encode: encodePinRow,
   decode: decodePinRow,
@@ -120,18 +66,12 @@ export class PinWriter {
 
   /** LogPin: adds a request to the row of its CID, or replaces one. A refusal changes nothing. */
   put(given: LoggedRequest): PinOutcome {
-    if (given.owner === SHARD_OWNER) return refused(REFUSALS.isShard)
-
     const { isNew, isUpload, shards: placed } = this.#command
     const row = this.get(given.cid)
     const replaced = isNew ? undefined : replacedBy(given, row)
-    if (!this.names.allows(given, replaced))
-      return { kind: 'conflict', modifiedIndex: row?.modifiedIndex ?? NOT_PINNED_INDEX }
-    if (replaced === undefined && isDenied(this.#command, given)) return refused(REFUSALS.denied)
-    if (given.mode === 'direct' && replaced?.mode === 'recursive') return refused(REFUSALS.recursiveToDirect)
-    if (row !== undefined && publishesMore(given, row, replaced)) return refused(REFUSALS.publishesMore)
-    if (row !== undefined && publishesPart(given, row)) return refused(REFUSALS.publishesPart)
-    if (placed !== undefined && isPartOfOthers(row)) return refused(REFUSALS.isShard)
+    const incoming = { given, row, replaced, command: this.#command, names: this.names }
+    const requestFailure = findFailure(REQUEST_CHECKS, incoming)
+    if (requestFailure !== undefined) return requestFailure
 
     const request = requestToStore(given, replaced?.createdMs ?? this.#creationTime(given, row), row, replaced)
     const before = row && recordOfRow(row)
@@ -146,13 +86,9 @@ export class PinWriter {
 
     const after = recordOfRow(next)
     const shardChanges = this.#planShards(before, after, placed ?? [])
-    // One request alone always fits, because it has fitted into a command.
-    const reason =
-      row !== undefined && isTooLarge(row, next, request)
-        ? REFUSALS.tooManyRequests
-        : (findQuotaRefusal(this.#context.rows, request.owner, before, after) ??
-          findShardRefusal(shardChanges, before, after))
-    if (reason !== null) return refused(reason)
+    const planned = { request, row, next, before, after, shardChanges, rows: this.#context.rows }
+    const changeFailure = findFailure(CHANGE_CHECKS, planned)
+    if (changeFailure !== undefined) return changeFailure
 
     this.#writeShards(shardChanges)
     this.#write(given.cid, next, before, after, [request.owner])
@@ -329,56 +265,12 @@ export class PinWriter {
   }
 }
 
-function isDenied({ denied, request }: PinsetCommand, given: LoggedRequest): boolean {
-  return denied?.[request.kind === 'pin-many' ? request.pins.indexOf(given) : 0] === 1
-}
-
-/** A shard has no shards of its own. */
-function isPartOfOthers(row: PinRow | undefined): boolean {
-  return row?.requests.some(({ owner }) => owner === SHARD_OWNER) === true
-}
-
-function findShardRefusal(
-  changes: readonly ShardChange[],
-  before: PinRecord | undefined,
-  after: PinRecord,
-): string | null {
-  if (after.pin.placement.kind !== 'shards') return null
-  if (after.pin.userAllocations.length > 0) return REFUSALS.shardsOnNamedPeers
-  if (changes.some(({ row }) => row?.shards !== undefined)) return REFUSALS.changedMeanwhile
-  if (changes.some(({ row, next }) => row && isTooLarge(row, { ...row, ...next }, { owner: ADMIN_OWNER }))) {
-    return REFUSALS.tooManyRequests
-  }
-
-  const wasSpread = before?.pin.placement.kind === 'shards' && before.pin.replicationFactorMax !== ALL_PEERS
-  if (wasSpread && after.pin.replicationFactorMax === ALL_PEERS) return REFUSALS.shardsEverywhere
-
-  const needsMore = after.pin.replicationFactorMin > (before?.pin.replicationFactorMin ?? 0)
-  return needsMore && changes.some(lacksPeers) ? REFUSALS.shardsLackPeers : null
-}
-
 function isSame(replaced: StoredRequest | undefined, request: StoredRequest): boolean {
   return replaced !== undefined && logField.bytesEqual(encodeRequest(replaced), encodeRequest(request))
 }
 
 function isSamePlace(a: PinRow, b: PinRow): boolean {
   return a.bytes === b.bytes && a.shards === b.shards && a.allocations.join() === b.allocations.join()
-}
-
-/** The size of a row, with room for its report. Nothing could refuse a report that makes the row too large. */
-export function reservedRowBytes(row: PinRow): number {
-  return encodePinRow(row).length + REPORT_BYTES * row.requests.filter(awaitsProvenance).length
-}
-
-/** A change that does not make the row larger is always allowed. */
-function isTooLarge(before: PinRow, after: PinRow, { owner }: Pick<StoredRequest, 'owner'>): boolean {
-  const { maxBytesPerCid, maxBytesPerCidAndOwner } = REQUEST_LIMITS
-  const length = reservedRowBytes(after)
-  if (length <= maxBytesPerCidAndOwner || length <= reservedRowBytes(before)) return false
-
-  const owned = owner === ADMIN_OWNER ? [] : after.requests.filter((request) => request.owner === owner)
-  const ownedBytes = sumBy(owned, (request) => encodeRequest(request).length)
-  return length > maxBytesPerCid || ownedBytes > maxBytesPerCidAndOwner
 }
 
 function pinned(record: PinRecord, request: StoredRequest, changed: boolean): PinOutcome & { kind: 'pinned' } {

@@ -2,7 +2,8 @@
 import type { PinRecord } from '@pinset/interface'
 import { isShard } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
-import type { Rows, Table } from '@pinset/replica'
+import type { Rows } from '@pinset/replica'
+import type { TunedTable } from '@pinset/replica/internal'
 import * as z from 'zod'
 
 /** The key for the pins that all peers hold. */
@@ -29,7 +30,7 @@ const totalsRow = createCodec(
 export type Totals = ValueOf<typeof totalsRow>
 
 /** Has one row, with an empty key. */
-export const TOTALS: Table<Totals> = { name: 'totals', inMemory: true, encodeLater: true, ...totalsRow }
+export const TOTALS: TunedTable<Totals> = { name: 'totals', inMemory: true, encodeLater: true, ...totalsRow }
 export const NO_TOTALS: Totals = Object.freeze({
   pins: 0,
   sums: [],

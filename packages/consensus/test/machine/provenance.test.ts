@@ -3,8 +3,9 @@ import { visibilityOf } from '@pinset/model'
 import { describe, expect, it } from 'vitest'
 
 import type { LoggedRequest, LoggedUpdate } from '../../src/codec/pin-codec.ts'
+import { reservedRowBytes } from '../../src/machine/pin-row-codec.ts'
 import { withProvenance } from '../../src/machine/pin-row.ts'
-import { PINS, reservedRowBytes } from '../../src/machine/pin-table.ts'
+import { PINS } from '../../src/machine/pin-table.ts'
 import { bench, record } from '../fakes/machine-bench.ts'
 import { cidOf, envelope, type Operation, pinOp, unpinOp } from '../fakes/samples.ts'
 

@@ -5,7 +5,7 @@ import * as z from 'zod'
 import { MAX_FINGERPRINT_BYTES } from '../codec/limits.ts'
 import { DEFAULT_LIMITS } from '../settings.ts'
 import type { StartOptions, StartSettings } from '../start/start-node.ts'
-import type { StateMachine } from '../state-machine.ts'
+import type { TunedMachine } from '../state/tuning.ts'
 import { ABORT_OPTIONS, checkArgument, type Shape, TABLE, VOTE } from './arguments.ts'
 
 /** The start parses each address. */
@@ -57,7 +57,7 @@ export const MACHINE = z.object({
   versionOf: z.function().optional(),
   unchecked: z.boolean().optional(),
   needsChecks: z.function().optional(),
-} satisfies Shape<StateMachine<unknown, unknown>>)
+} satisfies Shape<TunedMachine<unknown, unknown>>)
 
 /**
  * @param own - the further options of this kind of node.

@@ -12,6 +12,7 @@ import { StateDigest } from './digests.ts'
 import { indexEntriesOf, isIndexed } from './index-entries.ts'
 import { allTables, type StoredMachine } from './replica-tables.ts'
 import { decodeCopy, encodeRow, isSameRow, toId, toRowKey } from './tables.ts'
+import type { TunedTable } from './tuning.ts'
 
 /** The meta data without the digest, which is computed on demand. */
 export type Position = Omit<StateMeta, 'digest'>
@@ -176,7 +177,7 @@ export class AppliedState implements Rows {
     return bytesOf(this.#load(table, key))
   }
 
-  set<Value>(table: Table<Value>, key: Key, value: Value | undefined): void {
+  set<Value>(table: TunedTable<Value>, key: Key, value: Value | undefined): void {
     if (value === undefined || table.encodeLater === true) {
       this.#change(this.#load(table, key), { value, bytes: undefined })
     } else {

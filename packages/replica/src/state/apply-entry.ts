@@ -19,6 +19,7 @@ import { SKIPPED, skippedKey } from './skipped-commands.ts'
 import { changeStagedBackup } from './staged-backup.ts'
 import { claimSerials } from './submitters.ts'
 import { checkTableNames, InvalidRowError } from './tables.ts'
+import type { TunedMachine } from './tuning.ts'
 
 const KEY_EXPIRED =
   'the idempotency key is older than 15 minutes, so it can take no more effect; read the state to see whether an earlier attempt has'
@@ -198,7 +199,7 @@ function applyOnce<Outcome>(
 }
 
 function applyCommand<Command, Outcome>(
-  machine: StateMachine<Command, Outcome>,
+  machine: TunedMachine<Command, Outcome>,
   command: Command,
   copyCommand: () => Command,
   context: ApplyContext & { readonly rows: AppliedState },

@@ -7,17 +7,18 @@
  */
 import { type IndexKey, type Row } from '@pinset/interface'
 
-import type { Key, StateMachine, Table } from '../state-machine.ts'
+import type { Key, StateMachine } from '../state-machine.ts'
 import { decodeCopy, indexKeysOf, toId } from './tables.ts'
+import type { TunedTable } from './tuning.ts'
 
 const END = '\0\0'
 
-export function isIndexed(table: Table<unknown>): boolean {
+export function isIndexed(table: TunedTable<unknown>): boolean {
   return table.indexes !== undefined || table.indexKeys !== undefined
 }
 
 /** The entries of one row in all indexes of its table. A row that does not exist has none. */
-export function indexEntriesOf(table: Table<unknown>, key: Key, value: unknown): readonly IndexKey[] {
+export function indexEntriesOf(table: TunedTable<unknown>, key: Key, value: unknown): readonly IndexKey[] {
   if (value === undefined) return []
 
   const raw = table.indexKeys?.(value) ?? []

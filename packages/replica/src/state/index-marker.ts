@@ -7,13 +7,18 @@ import { hash } from 'node:crypto'
 
 import { isIndexed, listIndexKeys } from './index-entries.ts'
 import type { StoredMachine } from './replica-tables.ts'
+import type { TunedTable } from './tuning.ts'
 
 const INDEX = 'replica-indexes'
 
 export function indexMarkerOf({ tables, version = 1 }: StoredMachine): IndexKey {
   const functions = tables
     .filter(isIndexed)
-    .map((table) => [table.name, table.indexKeys?.toString(), Object.entries(table.indexes ?? {}).map(String)])
+    .map((table: TunedTable<unknown>) => [
+      table.name,
+      table.indexKeys?.toString(),
+      Object.entries(table.indexes ?? {}).map(String),
+    ])
   return { index: INDEX, key: hash('sha256', JSON.stringify([version, functions]), 'buffer') }
 }
 

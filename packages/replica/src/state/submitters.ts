@@ -12,7 +12,8 @@ import * as z from 'zod'
 
 import type { CommandGroup } from '../codec/entry-codec.ts'
 import { LOG_LIMITS } from '../codec/limits.ts'
-import type { Rows, Table } from '../state-machine.ts'
+import type { Rows } from '../state-machine.ts'
+import type { TunedTable } from './tuning.ts'
 
 const { maxOpenRequests } = LOG_LIMITS
 const submitterRow = createCodec(
@@ -26,7 +27,7 @@ const submitterRow = createCodec(
 )
 type SubmitterRow = ValueOf<typeof submitterRow>
 
-export const SUBMITTERS: Table<SubmitterRow> = {
+export const SUBMITTERS: TunedTable<SubmitterRow> = {
   name: 'origin',
   encodeLater: true,
   survivesRollback: true,

@@ -12,6 +12,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { reportedMode } from '../../../../test/support/tools.ts'
 import { type StartNetwork, startReplica, type StartSettings, type StateMachine, type Table } from '../../src/index.ts'
 import { Replica, startNode } from '../../src/internal.ts'
+import type { TunedTable } from '../../src/state/tuning.ts'
 
 const sums: Table<number> = { name: 'sums', encode: (sum) => Uint8Array.of(sum), decode: ([sum = 0]) => sum }
 const machineWith = (table: Table<number>): StateMachine<number, number> => ({
@@ -69,7 +70,7 @@ describe('startReplica()', () => {
     await first.propose(2)
     await first.stop()
 
-    const keysWith = async (table: Table<number>): Promise<number[]> => {
+    const keysWith = async (table: TunedTable<number>): Promise<number[]> => {
       const changed = { ...machine, tables: [table] }
       const node = await startNode(
         { directory, listen: ['/ip4/127.0.0.1/tcp/0'], secret: 'ab'.repeat(32), mode: { kind: 'found' } },
@@ -114,7 +115,7 @@ describe('startReplica()', () => {
     )
     await store.close()
 
-    const table: Table<number> = { ...sums, indexKeys: (sum) => [{ index: 'sum', key: Uint8Array.of(sum) }] }
+    const table: TunedTable<number> = { ...sums, indexKeys: (sum) => [{ index: 'sum', key: Uint8Array.of(sum) }] }
     const second = await start(directory, { machine: machineWith(table) })
     expect((await second.propose(3)).outcome).toBe(5)
   })

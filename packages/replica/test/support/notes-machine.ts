@@ -3,6 +3,7 @@ import type { Entry } from '@pinset/raft'
 
 import type { RequestId } from '../../src/codec/fields.ts'
 import type { StateMachine, Table } from '../../src/state-machine.ts'
+import type { TunedTable } from '../../src/state/tuning.ts'
 import { commandsEntry, requestId } from './samples.ts'
 import { StateBench } from './state-bench.ts'
 
@@ -22,7 +23,7 @@ const text = {
 }
 
 /** A note that begins with `#` is in the index `tag`. */
-export const NOTES: Table<string> = {
+export const NOTES: TunedTable<string> = {
   name: 'note',
   ...text,
   indexKeys: (value) => (value.startsWith('#') ? [{ index: 'tag', key: text.encode(value) }] : []),
