@@ -34,6 +34,7 @@ const FOREIGN_WORDS = [
     words: /\b(?:un)?pin(?:s|ned|ning)?\b|\bthe pinset\b|replication ?factor|visibility|allocatedPins/iu,
     remedy: 'pins belong to packages/consensus',
   },
+  { packages: ['transport', 'replica'], words: /tunnel/iu, remedy: 'tunnels belong to packages/tunnel' },
   {
     packages: ['dag', 'ipfs-connector', 'ipfs-node'],
     words: /`pinset (?:pin|recover|status|verify)\b|--origin|--public|CHECK_THE_CID|ROUTING_IS_OFF/u,

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { afterAll, describe, expect, it, vi } from 'vitest'
 
 import { TestNodes } from '../../packages/ipfs-node/test/test-nodes.ts'
-import { UploadLimit } from '../../packages/transport/src/upload-limit.ts'
+import { UploadLimit } from '../../packages/tunnel/src/upload-limit.ts'
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
 import { startPeer } from '../support/peers/index.ts'
 

@@ -11,6 +11,7 @@ import type { Owned } from '@pinset/replica/internal'
 import type { LevelEnvironment } from '@pinset/storage'
 import { PinTracker } from '@pinset/tracker'
 import type { Transport } from '@pinset/transport'
+import type { TunnelParts } from '@pinset/tunnel'
 import { join } from 'node:path'
 
 import type { RemovalMarker } from './auth/removal-marker.ts'
@@ -20,7 +21,7 @@ import type { PeerOptions } from './peer-options.ts'
 import { readIpfsSecret } from './repo/ipfs-secret.ts'
 import type { StartedIpfs } from './start-ipfs.ts'
 
-interface ContentComponents {
+interface ContentComponents extends TunnelParts {
   readonly transport: Transport
   readonly consensus: Core['consensus']
   readonly rpc: Rpc
@@ -53,17 +54,16 @@ export async function createContent(
   options: PeerOptions,
   owned: Owned,
 ): Promise<Content> {
-  const { transport, consensus, rpc, ipfsNode, reports, removal } = components
+  const { transport, tunnels, bulk, consensus, rpc, ipfsNode, reports, removal } = components
   const { directory, config, logger } = options
   const { peerId } = options.identity
-  const { tunnels } = transport
 
   const ipfs = await connectToIpfs(components, options, () => void watch.check())
   owned.push(() => ipfs.stop())
   const watch: IpfsWatch = new IpfsWatch({ ipfs, node: ipfsNode.node, logger })
   forgetBlocksAtRemovals(consensus, ipfs)
 
-  // The IPFS nodes of the members reach each other through tunnels of the transport.
+  // The IPFS nodes of the members reach each other through tunnels.
   tunnels.setExit({ host: hostOf(ipfsNode.api), addresses: async (abort) => (await ipfs.id(abort)).addresses })
   const ipfsConnections = new IpfsConnections({ ipfs, dialer: transport, logger }, { peerId, name: config.name })
   const siblings = watchSiblings(
@@ -100,7 +100,7 @@ export async function createContent(
     },
   )
 
-  const poolContent = new PoolContent({ consensus, ipfs, reports, watch, rpc, bulk: transport.bulk })
+  const poolContent = new PoolContent({ consensus, ipfs, reports, watch, rpc, bulk })
   const publicContent = new PublicContent({
     consensus,
     rpc,

@@ -9,7 +9,7 @@ import { parseDuration } from '@pinset/model'
 import { openDirectory, type OpenedDirectory, type Owned } from '@pinset/replica/internal'
 import { waitBriefly } from '@pinset/resources'
 import type { LevelEnvironment } from '@pinset/storage'
-import { createTransport, type Transport, type UploadLimit } from '@pinset/transport'
+import { createTransport, type SocketProtocol, type Transport } from '@pinset/transport'
 
 import { EXTENSIONS } from './extensions.ts'
 import { planJoining } from './joining.ts'
@@ -24,7 +24,8 @@ const SLOW_OPEN_MS = 20_000
 interface CoreComponents extends Pick<CoreStartOptions, 'onWaiting'> {
   /** Has the databases. */
   readonly environment: LevelEnvironment
-  readonly uploadLimit: UploadLimit | undefined
+  /** Shares the port of the cluster. */
+  readonly socketProtocol: SocketProtocol
   /** Chooses the peers for a pin, on the leader. */
   readonly allocate: Allocate
   readonly allocateAll: AllocateAll
@@ -58,7 +59,7 @@ export interface CoreStartOptions {
  * @param owned - gets each part that has to be stopped.
  */
 export async function createCore(
-  { environment, uploadLimit, allocate, allocateAll, onMayCreateCluster, onWaiting }: CoreComponents,
+  { environment, socketProtocol, allocate, allocateAll, onMayCreateCluster, onWaiting }: CoreComponents,
   options: PeerOptions,
   owned: Owned,
 ): Promise<Core> {
@@ -85,7 +86,7 @@ export async function createCore(
       announce: joining.announce,
       mdns: config.cluster.mdns ? mdns : undefined,
       addressBook,
-      limits: { upload: uploadLimit },
+      socketProtocol,
       electionTimeoutMs,
       release: VERSION,
       advise,

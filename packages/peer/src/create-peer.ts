@@ -12,7 +12,7 @@ import type { Owned } from '@pinset/replica/internal'
 import { SYSTEM_CLOCK } from '@pinset/resources'
 import { Features } from '@pinset/sharing'
 import { LevelEnvironment } from '@pinset/storage'
-import { UploadLimit } from '@pinset/transport'
+import { createTunnels, TUNNEL_PROTOCOL, type TunnelParts, UploadLimit } from '@pinset/tunnel'
 
 import { createInvitations } from './auth/invitations.ts'
 import { RemovalMarker } from './auth/removal-marker.ts'
@@ -80,7 +80,7 @@ export async function createPeer(options: PeerOptions, owned: Owned, start: Core
   const core: Core = await createCore(
     {
       environment,
-      uploadLimit,
+      socketProtocol: TUNNEL_PROTOCOL,
       allocate: (pin) => allocator.allocate(pin),
       allocateAll: (shards) => allocator.allocateAll(shards),
       onMayCreateCluster: () => ended.resolve('founds'),
@@ -90,6 +90,7 @@ export async function createPeer(options: PeerOptions, owned: Owned, start: Core
     owned,
   )
   const { transport, consensus, rpc, storage } = core
+  const { tunnels, bulk } = createTunnels(transport, { upload: uploadLimit })
   // Work for content shares the clock of the workers, so that tests can skip its pauses without disturbing Raft.
   const clock = { ...SYSTEM_CLOCK, wallMs: () => Date.now() }
 
@@ -106,12 +107,12 @@ export async function createPeer(options: PeerOptions, owned: Owned, start: Core
   const ipfsNode = await startingIpfs
   const removal = new RemovalMarker({ consensus, directory, logger })
   const content = await createContent(
-    { transport, consensus, rpc, environment, ipfsNode, reports, removal },
+    { transport, tunnels, bulk, consensus, rpc, environment, ipfsNode, reports, removal },
     options,
     owned,
   )
   const { cluster, features, gateway, pageToken, parts } = await createClusterParts(
-    { core, content, environment, reports, allocator, removal, counters },
+    { core, tunnels, bulk, content, environment, reports, allocator, removal, counters },
     options,
     owned,
   )
@@ -147,7 +148,7 @@ export async function createPeer(options: PeerOptions, owned: Owned, start: Core
   }
 }
 
-interface ClusterComponents {
+interface ClusterComponents extends TunnelParts {
   readonly core: Core
   readonly content: Content
   readonly environment: LevelEnvironment
@@ -163,7 +164,7 @@ interface ClusterParts extends Pick<Peer, 'cluster' | 'features' | 'gateway' | '
 }
 
 async function createClusterParts(
-  { core, content, environment, reports, allocator, removal, counters }: ClusterComponents,
+  { core, tunnels, bulk, content, environment, reports, allocator, removal, counters }: ClusterComponents,
   { directory, config, identity: { peerId }, logger, bootstrap }: PeerOptions,
   owned: Owned,
 ): Promise<ClusterParts> {
@@ -183,10 +184,7 @@ async function createClusterParts(
   owned.push(() => backups.stop())
 
   const lastSeen = await watchLastSeen({ consensus, rpc, dialer: transport, environment, logger })
-  const members = watchMembers(
-    { consensus, reports, connections: transport, tunnels: transport.tunnels, watch, logger },
-    peerId,
-  )
+  const members = watchMembers({ consensus, reports, connections: transport, tunnels, watch, logger }, peerId)
 
   const recentDepartures = new RecentDepartures(() => cluster.departures())
   const metrics: Cluster['metrics'] = (options) =>
@@ -207,7 +205,6 @@ async function createClusterParts(
       options,
     )
   const gate = new VisibilityGate({ consensus, pinLog, ipfs: poolContent, rpc, privateContent, tracker })
-  const { bulk } = transport
   const pool = new Pool(
     { consensus, rpc, bulk, ipfs, content: poolContent, watch, tracker, privateContent, allocator, reports, logger },
     peerId,

@@ -83,9 +83,12 @@ export async function createTransport(
     return new Transport({ network, logger }, init)
   }
 
-  const { privateKey, mdns, advise } = init
+  const { privateKey, mdns, advise, socketProtocol } = init
   const listen = init.listen.map((address) => parseMultiaddr(address).address)
   const announce = (init.announce ?? []).map((address) => parseMultiaddr(address).address)
-  const network = await createLibp2pNetwork({ privateKey, secrets, listen, announce, limits, mdns, advise }, logger)
+  const network = await createLibp2pNetwork(
+    { privateKey, secrets, listen, announce, limits, mdns, advise, socketProtocol },
+    logger,
+  )
   return new Transport({ network, logger }, init)
 }

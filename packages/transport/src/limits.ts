@@ -1,5 +1,3 @@
-import type { UploadLimit } from './upload-limit.ts'
-
 /** The limits of the transport. They count where `TransportInit.limits` has none. */
 export const DEFAULT_LIMITS = {
   /** Longest frame before the handshake has succeeded. */
@@ -51,14 +49,6 @@ export const DEFAULT_LIMITS = {
   nonMemberConnections: 128,
   /** Peers that are not members and whose addresses are kept, to respond to them or call them again. */
   rememberedPeers: 1_000,
-  /** Tunnels from the IPFS node of one member to that of another member. One is enough. Bulk calls count apart. */
-  tunnelsPerPair: 8,
-  /** Longest time to open a tunnel, and so the lifetime of a ticket. */
-  tunnelSetUpMs: 15_000,
-  /** A tunnel is closed after this time without a byte. IPFS nodes ping every 30 s. */
-  tunnelIdleMs: 120_000,
-  /** What all tunnels together may send to other members, with relayed bytes. */
-  upload: undefined as UploadLimit | undefined,
 }
 
 export type TransportLimits = Readonly<typeof DEFAULT_LIMITS>

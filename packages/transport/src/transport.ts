@@ -10,7 +10,6 @@
 import {
   type Admission,
   type Advise,
-  type BulkRpc,
   type ConnectionReport,
   type Dialer,
   type Logger,
@@ -25,7 +24,6 @@ import {
 import { invariant, type RaftTransport, type RaftTransportHandler } from '@pinset/raft'
 import { randomUUID } from 'node:crypto'
 
-import { BulkCalls } from './bulk/bulk-calls.ts'
 import type { StreamedMessage } from './codec/raft-codec.ts'
 import { ConnectionManager } from './connections/connection-manager.ts'
 import type { AddressBook, TransportContext } from './connections/direct-dialer.ts'
@@ -33,7 +31,7 @@ import { GoneMembers } from './connections/gone-members.ts'
 import { Mesh } from './connections/mesh.ts'
 import { identify } from './handshake.ts'
 import { DEFAULT_LIMITS, type TransportLimits } from './limits.ts'
-import type { ByteStream, Connection, Network, Protocol, Route } from './network/network.ts'
+import type { ByteStream, Connection, Network, Protocol, Route, SocketProtocol } from './network/network.ts'
 import { createSendWindowGroup } from './network/send-window.ts'
 import { TrafficMeters } from './network/traffic.ts'
 import { NoticeLog } from './notice-log.ts'
@@ -44,7 +42,7 @@ import { RpcCalls } from './rpc/rpc-calls.ts'
 import { RpcServer } from './rpc/rpc-server.ts'
 import { receiveSnapshot } from './snapshot/snapshot-receiver.ts'
 import { sendSnapshot } from './snapshot/snapshot-sender.ts'
-import { Tunnels } from './tunnel/tunnels.ts'
+import type { SocketContext, SocketHandler } from './socket-protocol.ts'
 
 /** The settings that do not depend on the kind of network. */
 export interface NetworkTransportInit {
@@ -59,6 +57,8 @@ export interface NetworkTransportInit {
   readonly addressBook?: AddressBook
   /** Adds the program's advice to messages. */
   readonly advise?: Advise | undefined
+  /** One more protocol on the port; see `handleSockets`. The libp2p node of a program gets no such connections. */
+  readonly socketProtocol?: SocketProtocol | undefined
 }
 
 /** Before the start, nobody may connect. */
@@ -77,18 +77,18 @@ export const NOBODY: Admission = {
 export class Transport implements RaftTransport, Rpc, Dialer {
   readonly peerId: PeerId
   readonly signer: Signer
-  readonly tunnels: Tunnels
-  readonly bulk: BulkRpc
 
   readonly #connections: ConnectionManager
   readonly #context: ProtocolContext
   readonly #server: RpcServer
   readonly #calls: RpcCalls
   readonly #gone: GoneMembers
+  readonly #socketProtocol: SocketProtocol | undefined
   readonly #stopping = new AbortController()
   /** Null until `setHandler`. A transport without Raft can still make and serve calls. */
   #raft: RaftStreams | null = null
   #handler: RaftTransportHandler | null = null
+  #socketHandler: SocketHandler | undefined
   #isStarted = false
   #stopped: Promise<void> | null = null
 
@@ -98,6 +98,7 @@ export class Transport implements RaftTransport, Rpc, Dialer {
   ) {
     this.peerId = network.localPeer
     this.signer = network.signer
+    this.#socketProtocol = init.socketProtocol
 
     const shared: TransportContext = {
       network,
@@ -136,8 +137,6 @@ export class Transport implements RaftTransport, Rpc, Dialer {
       isOverdue: (peer) => this.#isOverdue(peer),
       onGone: (peer, error) => this.#calls.endQuickCalls(peer, error),
     })
-    this.tunnels = new Tunnels(this.#context, this)
-    this.bulk = new BulkCalls(this.#context, this)
 
     // Streams belong to one connection, so they have to move with it.
     this.#connections.onChange((peer, connection) => {
@@ -162,7 +161,10 @@ export class Transport implements RaftTransport, Rpc, Dialer {
       onConnection: (connection) => this.#context.processes.opened(connection),
       onConnectionClosed: (connection) => this.#context.processes.closed(connection),
       onStream: (protocol, stream, connection) => this.#accept(protocol, stream, connection),
-      onTunnel: (socket, ticket) => this.tunnels.accept(socket, ticket),
+      onSocket: (socket, header) => {
+        if (this.#socketHandler === undefined) socket.destroy()
+        else this.#socketHandler.onSocket(socket, header)
+      },
       members: { isMember: (peer) => admission.isMember(peer), connection: (peer) => this.#connections.inUse(peer) },
     })
 
@@ -224,7 +226,7 @@ export class Transport implements RaftTransport, Rpc, Dialer {
   setPeers(peers: readonly PeerAddresses[], recorded?: readonly MultiaddrText[]): void {
     this.#connections.setPeers(peers, recorded)
     this.#context.mesh.peersChanged()
-    this.tunnels.closeNonMembers()
+    this.#socketHandler?.onPeersChange()
 
     const others = peers.map(({ peerId }) => peerId).filter((peer) => peer !== this.peerId)
     this.#raft?.peersChanged(others)
@@ -250,7 +252,19 @@ export class Transport implements RaftTransport, Rpc, Dialer {
     return this.#context.mesh.reports()
   }
 
-  // For tunnels, status and metrics.
+  // For a protocol of the program, status and metrics.
+
+  /** Sets the receiver of the connections of `socketProtocol`. Until then, they are closed. Call this once. */
+  handleSockets(handler: SocketHandler): SocketContext {
+    invariant(this.#socketProtocol !== undefined, 'a transport that handles sockets has a `socketProtocol`')
+    invariant(this.#socketHandler === undefined, 'the socket handler is set once')
+    this.#socketHandler = handler
+
+    const { localPeer, logger, limits, stopping, windowGroup } = this.#context
+    const traffic = this.#context.traffic.add(this.#socketProtocol.name)
+    const isMember = (peer: PeerId): boolean => this.#context.admission.isMember(peer)
+    return { localPeer, logger, limits, stopping, windowGroup, traffic, isMember }
+  }
 
   /** The route of the connection in use. Null if there is no connection. */
   route(peer: PeerId): Route | null {
@@ -277,10 +291,10 @@ export class Transport implements RaftTransport, Rpc, Dialer {
   }
 
   async #stop(): Promise<void> {
-    // The signal ends all streams, calls and dials. After it, tunnels count nobody as a member.
+    // The signal ends all streams, calls and dials.
     this.#stopping.abort(new StoppedError('the transport has stopped'))
     this.#raft?.stop()
-    this.tunnels.closeNonMembers()
+    this.#socketHandler?.onPeersChange()
     this.#connections.stop()
 
     if (this.#isStarted) await this.#context.network.stop()

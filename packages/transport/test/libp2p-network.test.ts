@@ -10,7 +10,7 @@ const secrets = [generateSecret()]
 async function start(): Promise<Network> {
   const init = { privateKey: await generatePrivateKey(), secrets, listen: ['/ip4/127.0.0.1/tcp/0'], announce: [] }
   const network = await createLibp2pNetwork({ ...init, limits: DEFAULT_LIMITS }, silentLogger)
-  await network.start({ onConnection: () => {}, onConnectionClosed: () => {}, onStream: () => {}, onTunnel: () => {} })
+  await network.start({ onConnection: () => {}, onConnectionClosed: () => {}, onStream: () => {}, onSocket: () => {} })
   onTestFinished(() => network.stop())
   return network
 }

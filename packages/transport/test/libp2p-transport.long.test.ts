@@ -250,7 +250,7 @@ describe('the libp2p transport', () => {
       onConnection: () => undefined,
       onConnectionClosed: () => undefined,
       onStream: () => undefined,
-      onTunnel: () => undefined,
+      onSocket: () => undefined,
     }
     try {
       for (let position = 0; position < 8; position++) {
@@ -305,7 +305,7 @@ describe('the libp2p transport', () => {
         onConnection: () => undefined,
         onConnectionClosed: () => undefined,
         onStream: () => undefined,
-        onTunnel: () => undefined,
+        onSocket: () => undefined,
       })
     })
     afterEach(async () => {

@@ -147,7 +147,7 @@ describe('a relay', () => {
       onConnection: () => {},
       onConnectionClosed: () => {},
       onStream: () => {},
-      onTunnel: () => {},
+      onSocket: () => {},
       members,
     })
     const signal = AbortSignal.timeout(15_000)
@@ -194,7 +194,7 @@ describe('multicast DNS', () => {
       onConnection: () => {},
       onConnectionClosed: () => {},
       onStream: () => {},
-      onTunnel: () => {},
+      onSocket: () => {},
     })
     expect(network.discover({ clusterId: 'cluster-1', intervalMs: 1_000, onFound: () => {} })).toBeNull()
   })

@@ -5,7 +5,8 @@
 import type { ExtensionHost } from '@pinset/consensus/internal'
 import type { Consensus, IpfsConnector, IpfsSibling, Logger, PeerId, Startable } from '@pinset/interface'
 import { Worker } from '@pinset/resources'
-import type { Transport, Tunnels } from '@pinset/transport'
+import type { Transport } from '@pinset/transport'
+import type { Tunnels } from '@pinset/tunnel'
 
 import type { MemberReports, Report } from '../reports/member-reports.ts'
 import type { IpfsConnections } from './ipfs-connections.ts'

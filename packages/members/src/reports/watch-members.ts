@@ -5,7 +5,8 @@
 import type { Consensus, Logger, Member, PeerId, Startable } from '@pinset/interface'
 import { countStatuses } from '@pinset/model'
 import { Worker } from '@pinset/resources'
-import type { Transport, Tunnels } from '@pinset/transport'
+import type { Transport } from '@pinset/transport'
+import type { Tunnels } from '@pinset/tunnel'
 
 import type { MemberReports } from './member-reports.ts'
 

@@ -16,8 +16,8 @@ export const PING_FRAME = Uint8Array.of(KIND.ping)
 const PONG_FRAME = Uint8Array.of(KIND.pong)
 
 /**
- * In election timeouts. Tunnels allow more. But frames share their connection with heartbeats, so each packet that a
- * full queue drops holds the heartbeats up.
+ * In election timeouts. It is short, because frames share their connection with heartbeats. So each packet that a full
+ * queue drops holds the heartbeats up.
  */
 const TARGET_DELAY = 0.1
 /** At 1 Mbit/s, they add a tenth of a second to the queue. */

@@ -28,9 +28,9 @@ import type {
   NetworkHandler,
   PeerAddress,
   Protocol,
+  SocketProtocol,
 } from './network.ts'
 import { dialInParallel, limitDial } from './parallel-dial.ts'
-import { TICKET_BYTES, TUNNEL_PREFIX } from './tickets.ts'
 
 export interface Libp2pNetworkInit {
   readonly privateKey: PrivateKey
@@ -41,6 +41,7 @@ export interface Libp2pNetworkInit {
   /** Without it, this peer does not search the local network. */
   readonly mdns?: Mdns | undefined
   readonly advise?: Advise | undefined
+  readonly socketProtocol?: SocketProtocol | undefined
 }
 
 /** `ConnectionManager` limits the connections. libp2p cannot tell members from non-members. */
@@ -53,6 +54,7 @@ const CLOSE_TIMEOUT_MS = 1_000
 const STREAM_WINDOW_BYTES = 256 * 1024
 
 export async function createLibp2pNetwork(init: Libp2pNetworkInit, logger: Logger): Promise<Network> {
+  const { socketProtocol } = init
   const notices = new NoticeLog(logger)
 
   // The relay needs the components of the node, and libp2p gives them only to a service.
@@ -63,12 +65,14 @@ export async function createLibp2pNetwork(init: Libp2pNetworkInit, logger: Logge
     secrets: init.secrets,
     streamWindowBytes: STREAM_WINDOW_BYTES,
     maxPendingConnections: init.limits.pendingConnections,
-    sharedProtocol: {
-      prefix: TUNNEL_PREFIX,
-      headerBytes: TICKET_BYTES,
-      timeoutMs: init.limits.handshakeMs,
-      onConnection: async (socket, ticket) => network.handler?.onTunnel(socket, ticket),
-    },
+    ...(socketProtocol && {
+      sharedProtocol: {
+        prefix: socketProtocol.prefix,
+        headerBytes: socketProtocol.headerBytes,
+        timeoutMs: init.limits.handshakeMs,
+        onConnection: async (socket, header) => network.handler?.onSocket(socket, header),
+      },
+    }),
     connectionManager: {
       maxConnections: MAX_CONNECTIONS,
       inboundConnectionThreshold: Number.POSITIVE_INFINITY,

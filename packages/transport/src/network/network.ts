@@ -12,6 +12,15 @@ export const PROTOCOLS = { raft: '/pinset/raft/1', snapshot: '/pinset/snapshot/1
 
 export type Protocol = keyof typeof PROTOCOLS
 
+/** A protocol of the program. Its TCP connections begin with a prefix and a header, instead of a libp2p handshake. */
+export interface SocketProtocol {
+  /** Its name in `Transport.traffic`. */
+  readonly name: string
+  /** A libp2p connection must never begin with the first byte. */
+  readonly prefix: Uint8Array
+  readonly headerBytes: number
+}
+
 export interface ByteStreamHandler {
   onData(bytes: Uint8Array): void
   /** `send` may be called again. */
@@ -67,8 +76,8 @@ export interface NetworkHandler {
   onConnection(connection: Connection): void
   onConnectionClosed(connection: Connection): void
   onStream(protocol: Protocol, stream: ByteStream, connection: Connection): void
-  /** A TCP connection to the listening port has begun like a tunnel. The handler owns the socket. */
-  onTunnel(socket: Socket, ticket: Uint8Array): void
+  /** A TCP connection to the listening port has begun with the prefix of the `SocketProtocol`. */
+  onSocket(socket: Socket, header: Uint8Array): void
   /** Without it, this peer neither relays nor accepts relayed connections. */
   readonly members?: {
     isMember(peer: PeerId): boolean

@@ -1,5 +1,5 @@
 /**
- * Keeps the queue of a slow line short, so that heartbeats are not late. Tunnels and streams of frames use it.
+ * Keeps the queue of a slow line short, so that heartbeats are not late. All senders of a peer use it.
  *
  * TCP alone fills the queue of a router. So each sender has a delay-based window, as LEDBAT has (RFC 6817): it keeps
  * only as many bytes in flight as were acknowledged in the shortest round trip plus a target delay. If the queue is

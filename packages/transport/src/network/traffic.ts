@@ -1,11 +1,7 @@
 /** Counts the bytes of each protocol. */
 import type { Traffic } from '@pinset/interface'
 
-import { PROTOCOLS } from './network.ts'
-
-/** For tunnels, only the bytes of the IPFS nodes count, including relayed bytes. */
-const NAMES = { ...PROTOCOLS, tunnel: '/pinset/tunnel/1' }
-type Protocol = keyof typeof NAMES
+import { type Protocol, PROTOCOLS } from './network.ts'
 
 /** The rates are moving averages over about this time. */
 const AVERAGE_MS = 10_000
@@ -51,11 +47,19 @@ export class TrafficMeters {
   readonly raft = new ProtocolTraffic()
   readonly snapshot = new ProtocolTraffic()
   readonly rpc = new ProtocolTraffic()
-  readonly tunnel = new ProtocolTraffic()
+  readonly #others = new Map<string, ProtocolTraffic>()
+
+  /** Adds the meters for a protocol of the program. */
+  add(name: string): ProtocolTraffic {
+    const traffic = new ProtocolTraffic()
+    this.#others.set(name, traffic)
+    return traffic
+  }
 
   /** By the names of the protocols. */
   read(): Readonly<Record<string, Traffic>> {
-    const protocols = Object.entries(NAMES) as [Protocol, string][]
-    return Object.fromEntries(protocols.map(([protocol, name]) => [name, this[protocol].read()]))
+    const protocols = Object.entries(PROTOCOLS) as [Protocol, string][]
+    const own = protocols.map(([protocol, name]) => [name, this[protocol]] as const)
+    return Object.fromEntries([...own, ...this.#others].map(([name, traffic]) => [name, traffic.read()]))
   }
 }

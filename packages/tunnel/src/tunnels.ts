@@ -17,14 +17,14 @@ import {
 } from '@pinset/interface'
 import { declareCall, field, type ValueOf } from '@pinset/protocol'
 import { Listeners } from '@pinset/resources'
+import type { Route } from '@pinset/transport'
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import * as z from 'zod'
 
-import type { Route } from '../network/network.ts'
-import { createTicket, TICKET_BYTES, Tickets, TUNNEL_PREFIX } from '../network/tickets.ts'
-import type { ProtocolContext } from '../protocol-context.ts'
+import type { TunnelContext } from './context.ts'
 import { connectTo, connectToFirst, createSocketPair, endpointOf, nodeEndpoints } from './endpoints.ts'
+import { createTicket, TICKET_BYTES, Tickets, TUNNEL_PREFIX } from './tickets.ts'
 import { Tunnel, type TunnelEnds } from './tunnel.ts'
 import type { Uplink } from './uplink.ts'
 
@@ -75,7 +75,7 @@ const GOOD_TUNNEL_MS = 1_000
 
 /** Connects the IPFS node of this peer with those of the other members, through the cluster port. */
 export class Tunnels {
-  readonly #context: ProtocolContext
+  readonly #context: TunnelContext
   readonly #transport: TunnelTransport
   readonly #self: PeerId
   readonly #uplink: Uplink
@@ -86,11 +86,11 @@ export class Tunnels {
   #exit: TunnelExit | null = null
   #peerExit: PeerExit = ({ socket }) => socket.destroy()
 
-  constructor(context: ProtocolContext, transport: TunnelTransport) {
+  constructor(context: TunnelContext, transport: TunnelTransport) {
     this.#context = context
     this.#transport = transport
     this.#self = context.localPeer
-    this.#uplink = { windowGroup: context.windowGroup, limit: context.limits.upload, traffic: context.traffic.tunnel }
+    this.#uplink = { windowGroup: context.windowGroup, limit: context.limits.upload, traffic: context.traffic }
 
     transport.handle(OPEN_TUNNEL, (request, { from }) => this.#serve(request, from))
     // The old connection may be dead without a sign, and then so are its tunnels.
@@ -280,7 +280,7 @@ export class Tunnels {
   }
 
   #isAdmitted(peer: PeerId): boolean {
-    return !this.#context.stopping.aborted && (peer === this.#self || this.#context.admission.isMember(peer))
+    return !this.#context.stopping.aborted && (peer === this.#self || this.#context.isMember(peer))
   }
 
   #admit(peer: PeerId): void {

@@ -1,6 +1,6 @@
-import type { SendWindowGroup } from '../network/send-window.ts'
-import type { ProtocolTraffic } from '../network/traffic.ts'
-import type { UploadLimit } from '../upload-limit.ts'
+import type { ProtocolTraffic, SendWindowGroup } from '@pinset/transport/internal'
+
+import type { UploadLimit } from './upload-limit.ts'
 
 /** What the legs of all tunnels of this peer share. */
 export interface Uplink {

@@ -14,14 +14,11 @@ import {
   type RpcMethod,
 } from '@pinset/interface'
 import { invariant } from '@pinset/raft'
+import { decodeBody, decodeResponse, encodeRequest, startTimeLimit, unknownMethod } from '@pinset/transport/internal'
 import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2'
 import { buffer } from 'node:stream/consumers'
 
-import type { ProtocolContext } from '../protocol-context.ts'
-import { decodeResponse, encodeRequest } from '../rpc/rpc-calls.ts'
-import { unknownMethod } from '../rpc/rpc-errors.ts'
-import { decodeBody } from '../rpc/rpc-server.ts'
-import { startTimeLimit } from '../rpc/time-limit.ts'
+import type { TunnelContext } from '../context.ts'
 import { BulkStream, type Chunks } from './bulk-stream.ts'
 import type { BulkTransport } from './secure-tunnels.ts'
 import { type Direction, Sessions } from './sessions.ts'
@@ -32,11 +29,11 @@ const REQUEST_BYTES = 'request-bytes'
 type Served = (body: Uint8Array, stream: BulkStream, from: PeerId) => Promise<void>
 
 export class BulkCalls implements BulkRpc {
-  readonly #context: ProtocolContext
+  readonly #context: TunnelContext
   readonly #sessions: Sessions
   readonly #servedByPath = new Map<string, Served>()
 
-  constructor(context: ProtocolContext, transport: BulkTransport) {
+  constructor(context: TunnelContext, transport: BulkTransport) {
     this.#context = context
     this.#sessions = new Sessions(
       context,
@@ -127,13 +124,13 @@ export class BulkCalls implements BulkRpc {
   }
 
   async #serve(opened: ServerHttp2Stream, headers: IncomingHttpHeaders, from: PeerId): Promise<void> {
-    const { admission, limits, localPeer } = this.#context
+    const { isMember, limits, localPeer } = this.#context
     const stream = new BulkStream(opened, () => this.#createBrokenError(from))
 
     try {
       opened.respond({}, { waitForTrailers: true })
       const body = await readRequest(stream, Number(headers[REQUEST_BYTES]), limits.maxBodyBytes)
-      if (!admission.isMember(from)) throw new NotAdmittedError(`${from} is not a member, as far as ${localPeer} knows`)
+      if (!isMember(from)) throw new NotAdmittedError(`${from} is not a member, as far as ${localPeer} knows`)
 
       const path = String(headers[':path'])
       const served = this.#servedByPath.get(path)

@@ -15,12 +15,11 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 
+import { addressOf } from '../../transport/test/conformance/lab.ts'
+import { method } from '../../transport/test/fakes.ts'
+import { createFirewall } from '../../transport/test/firewall.ts'
 import { CREATE_KEY } from '../src/bulk/secure-tunnels.ts'
-import { generateSecret } from '../src/index.ts'
-import { addressOf, Lab, type LabPeer, type PeerInit } from './conformance/lab.ts'
-import { method } from './fakes.ts'
-import { createFirewall } from './firewall.ts'
-import { createLibp2pAdapter } from './libp2p-adapter.ts'
+import { type PeerInit, TunnelLab, type TunnelPeer } from './tunnel-lab.ts'
 
 const WAIT = { timeout: 20_000, interval: 10 }
 const declare = <Req, Res>(name: string) => ({ ...method<Req, Res>(name), timeoutMs: 60_000 })
@@ -51,18 +50,18 @@ function createEndlessSource() {
 }
 
 describe('bulk calls', { timeout: 60_000 }, () => {
-  let lab: Lab
+  let lab: TunnelLab
   beforeEach(() => {
-    lab = new Lab(createLibp2pAdapter(generateSecret()))
+    lab = new TunnelLab()
   })
   afterEach(() => lab.close())
 
   async function start(name: string, init: PeerInit = {}) {
     const peer = await lab.peer(name, { electionTimeoutMs: 5_000, ...init })
-    const { bulk } = peer.transport
+    const { bulk } = peer
     bulk.handleUpload(HASH, async (text, chunks, { from }) => `${from} ${text} ${hashOf(await buffer(chunks))}`)
     bulk.handleDownload(READ, (bytes) => chunksOf(bytes))
-    return { ...peer, bulk }
+    return peer
   }
 
   async function pair(init: PeerInit = {}) {
@@ -74,22 +73,22 @@ describe('bulk calls', { timeout: 60_000 }, () => {
     return { home, server, firewall }
   }
 
-  async function expectTransfers(from: LabPeer, to: LabPeer, bytes: number, text = ''): Promise<void> {
-    const { bulk } = from.transport
+  async function expectTransfers(from: TunnelPeer, to: TunnelPeer, bytes: number, text = ''): Promise<void> {
+    const { bulk } = from
     const hash = hashOf(content.subarray(0, bytes))
     expect(await bulk.upload(to.id, HASH, text, chunksOf(bytes))).toBe(`${from.id} ${text} ${hash}`)
     expect(hashOf(await buffer(bulk.download(to.id, READ, bytes)))).toBe(hash)
   }
 
   /** Starts an upload and a download whose receivers do not read. */
-  async function stall(from: LabPeer, to: LabPeer, options = {}) {
+  async function stall(from: TunnelPeer, to: TunnelPeer, options = {}) {
     const [up, down] = [createEndlessSource(), createEndlessSource()]
     const signals: AbortSignal[] = []
-    to.transport.bulk.handleUpload(CUSTOM, (_, __, { signal }) => (signals.push(signal), never()))
-    to.transport.bulk.handleDownload(CUSTOM, (_, { signal }) => (signals.push(signal), down.chunks))
+    to.bulk.handleUpload(CUSTOM, (_, __, { signal }) => (signals.push(signal), never()))
+    to.bulk.handleDownload(CUSTOM, (_, { signal }) => (signals.push(signal), down.chunks))
 
-    const uploaded = from.transport.bulk.upload(to.id, CUSTOM, null, up.chunks, options).catch((err: unknown) => err)
-    const download = from.transport.bulk.download(to.id, CUSTOM, null, options)
+    const uploaded = from.bulk.upload(to.id, CUSTOM, null, up.chunks, options).catch((err: unknown) => err)
+    const download = from.bulk.download(to.id, CUSTOM, null, options)
     await download[Symbol.asyncIterator]().next()
     const sources = [up.state, down.state]
     await vi.waitUntil(() => signals.length === 2 && sources.every(({ bytes }) => bytes >= 2 << 20), WAIT)
@@ -239,9 +238,9 @@ describe('bulk calls', { timeout: 60_000 }, () => {
 
   it('refuse a wrong key, a used key, and the key of another member', async () => {
     const { home, server } = await pair()
-    const keyOf = (peer: LabPeer) => peer.transport.call(server.id, CREATE_KEY, null)
+    const keyOf = (peer: TunnelPeer) => peer.transport.call(server.id, CREATE_KEY, null)
     const accepts = async (key: Uint8Array): Promise<boolean> => {
-      const { socket } = await home.transport.tunnels.connectToPeer(server.id)
+      const { socket } = await home.tunnels.connectToPeer(server.id)
       const secured = await connectWithKey({ socket }, key, AbortSignal.timeout(WAIT.timeout)).catch(() => undefined)
       return secured !== undefined && (await secured.some(() => true).catch(() => false))
     }
@@ -266,13 +265,13 @@ describe('bulk calls', { timeout: 60_000 }, () => {
   it('outlast an idle tunnel of the IPFS nodes, and do not count as one', async () => {
     const { home, server, firewall } = await pair({ limits: { tunnelIdleMs: 4_000, tunnelsPerPair: 2 } })
     const closed: string[] = []
-    home.transport.tunnels.onClose((member) => closed.push(member))
+    home.tunnels.onClose((member) => closed.push(member))
     const node = createServer((socket) => socket.on('error', () => {}).resume()).listen(0, '127.0.0.1')
     onTestFinished(() => void node.close())
     await once(node, 'listening')
     const address = `/ip4/127.0.0.1/tcp/${(node.address() as AddressInfo).port}`
-    server.transport.tunnels.setExit({ host: '127.0.0.1', addresses: async () => [address] })
-    const port = Number((await home.transport.tunnels.entrance(server.id)).split('/')[4])
+    server.tunnels.setExit({ host: '127.0.0.1', addresses: async () => [address] })
+    const port = Number((await home.tunnels.entrance(server.id)).split('/')[4])
 
     await expectTransfers(home, server, 10)
     const pause = async (): Promise<void> => {

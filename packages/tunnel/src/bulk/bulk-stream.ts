@@ -2,10 +2,9 @@
  * One side of the HTTP/2 stream of a call. Node.js may end a broken stream like a complete one. So each direction ends
  * with a trailer: `bytes` confirms the length, and `failure` is the error of the handler, as an RPC frame in base64.
  */
+import { rpcFrame } from '@pinset/transport'
+import { errorToFailure, failureToError } from '@pinset/transport/internal'
 import type { Http2Stream, IncomingHttpHeaders, OutgoingHttpHeaders } from 'node:http2'
-
-import { rpcFrame } from '../codec/rpc-codec.ts'
-import { errorToFailure, failureToError } from '../rpc/rpc-errors.ts'
 
 export type Chunks = AsyncIterable<Uint8Array>
 

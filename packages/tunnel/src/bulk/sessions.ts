@@ -3,7 +3,7 @@ import { messageOf, type PeerId, PeerUnreachableError, PinsetError } from '@pins
 import type * as http2 from 'node:http2'
 import type { Socket } from 'node:net'
 
-import type { ProtocolContext } from '../protocol-context.ts'
+import type { TunnelContext } from '../context.ts'
 import { acceptSecureTunnels, type BulkTransport, openSecureTunnel } from './secure-tunnels.ts'
 
 /** What a stalled reader keeps in memory. Allows up to 40 MB/s for one call at a round trip of 100 ms. */
@@ -28,11 +28,11 @@ const loadHttp2 = (): typeof http2 => process.getBuiltinModule('node:http2')
 
 /** A connection ends with its tunnel: when the member is dead or removed, and when the transport stops. */
 export class Sessions {
-  readonly #context: ProtocolContext
+  readonly #context: TunnelContext
   readonly #transport: BulkTransport
   readonly #sessions = new Map<string, Promise<Session>>()
 
-  constructor(context: ProtocolContext, transport: BulkTransport, onStream: OnStream) {
+  constructor(context: TunnelContext, transport: BulkTransport, onStream: OnStream) {
     this.#context = context
     this.#transport = transport
 

@@ -1,10 +1,18 @@
 /** A ticket admits one TCP connection to the cluster port. Two members agree on it over their encrypted connection. */
+import type { SocketProtocol } from '@pinset/transport'
 import { createHash, randomBytes } from 'node:crypto'
 import type { Socket } from 'node:net'
 
 /** The connection of a tunnel begins with these bytes and a ticket. */
 export const TUNNEL_PREFIX = Buffer.from('/pinset/tunnel/1\n')
 export const TICKET_BYTES = 32
+
+/** Its traffic counts only the payload of the legs, including relayed bytes. */
+export const TUNNEL_PROTOCOL: SocketProtocol = {
+  name: '/pinset/tunnel/1',
+  prefix: TUNNEL_PREFIX,
+  headerBytes: TICKET_BYTES,
+}
 
 export function createTicket(): Uint8Array {
   return randomBytes(TICKET_BYTES)

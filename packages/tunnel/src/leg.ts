@@ -5,11 +5,11 @@
  * passed on −N more bytes. A leg never stops reading, because acknowledgements must arrive; the window limits its
  * memory.
  */
+import { MAX_WINDOW_BYTES, MIN_WRITE_BYTES, SendWindow } from '@pinset/transport/internal'
 import type { Writable } from 'node:stream'
 
-import { MAX_WINDOW_BYTES, MIN_WRITE_BYTES, SendWindow } from '../network/send-window.ts'
-import type { UploadLimit } from '../upload-limit.ts'
 import type { Uplink } from './uplink.ts'
+import type { UploadLimit } from './upload-limit.ts'
 
 const HEADER_BYTES = 4
 const WINDOW = { targetDelayMs: 200, growthBytes: 32 << 10 }

@@ -6,8 +6,8 @@ import { addAbortListener } from 'node:events'
 import type { Socket } from 'node:net'
 import * as z from 'zod'
 
-import type { ProtocolContext } from '../protocol-context.ts'
-import type { Tunnels } from '../tunnel/tunnels.ts'
+import type { TunnelContext } from '../context.ts'
+import type { Tunnels } from '../tunnels.ts'
 
 export const CREATE_KEY = declareCall(
   'bulk.createKey',
@@ -21,7 +21,7 @@ export interface BulkTransport extends Pick<Rpc, 'call' | 'handle'> {
 
 /** Calls `onSocket` for each tunnel whose member has proven its key. */
 export function acceptSecureTunnels(
-  { limits }: ProtocolContext,
+  { limits }: TunnelContext,
   transport: BulkTransport,
   onSocket: (socket: Socket, from: PeerId) => void,
 ): void {
@@ -43,7 +43,7 @@ export function acceptSecureTunnels(
 }
 
 export async function openSecureTunnel(
-  { limits }: ProtocolContext,
+  { limits }: TunnelContext,
   transport: BulkTransport,
   to: PeerId,
 ): Promise<Socket> {

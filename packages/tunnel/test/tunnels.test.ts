@@ -7,29 +7,28 @@ import { buffer } from 'node:stream/consumers'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { isWindows } from '../../../test/support/tools.ts'
-import { generateSecret } from '../src/index.ts'
-import { createSendWindowGroup } from '../src/network/send-window.ts'
-import { createTicket, TUNNEL_PREFIX } from '../src/network/tickets.ts'
-import { ProtocolTraffic } from '../src/network/traffic.ts'
-import { nodeEndpoints } from '../src/tunnel/endpoints.ts'
-import { Leg } from '../src/tunnel/leg.ts'
-import { OPEN_TUNNEL } from '../src/tunnel/tunnels.ts'
+import { createSendWindowGroup } from '../../transport/src/network/send-window.ts'
+import { ProtocolTraffic } from '../../transport/src/network/traffic.ts'
+import { addressOf } from '../../transport/test/conformance/lab.ts'
+import { createFirewall } from '../../transport/test/firewall.ts'
+import { nodeEndpoints } from '../src/endpoints.ts'
+import { Leg } from '../src/leg.ts'
+import { createTicket, TUNNEL_PREFIX } from '../src/tickets.ts'
+import { OPEN_TUNNEL } from '../src/tunnels.ts'
 import { UploadLimit } from '../src/upload-limit.ts'
-import { addressOf, Lab, type LabPeer, type PeerInit } from './conformance/lab.ts'
-import { createFirewall } from './firewall.ts'
-import { createLibp2pAdapter } from './libp2p-adapter.ts'
+import { type PeerInit, TunnelLab, type TunnelPeer } from './tunnel-lab.ts'
 
 const WAIT = { timeout: 15_000, interval: 10 }
 
 describe('tunnels', () => {
-  let lab: Lab
+  let lab: TunnelLab
   const servers: Server[] = []
   const sockets: Socket[] = []
   /** Connections to the cluster port. They carry frames. */
   const legs = new WeakSet<Socket>()
 
   beforeEach(() => {
-    lab = new Lab(createLibp2pAdapter(generateSecret()))
+    lab = new TunnelLab()
   })
 
   afterEach(async () => {
@@ -57,25 +56,28 @@ describe('tunnels', () => {
   }
 
   /** Gives the peer an IPFS node. By default, the node returns what it gets. */
-  async function startNode(peer: LabPeer, serve = (socket: Socket): unknown => socket.pipe(socket)): Promise<Server> {
+  async function startNode(
+    peer: TunnelPeer,
+    serve = (socket: Socket): unknown => socket.pipe(socket),
+  ): Promise<Server> {
     const server = createServer((socket) => void serve(keep(socket))).listen(0, '127.0.0.1')
     servers.push(server)
     await once(server, 'listening')
     const address = `/ip4/127.0.0.1/tcp/${(server.address() as AddressInfo).port}`
-    peer.transport.tunnels.setExit({ host: '127.0.0.1', addresses: async () => [address] })
+    peer.tunnels.setExit({ host: '127.0.0.1', addresses: async () => [address] })
     return server
   }
 
   /** Only `dialler` knows an address, like a peer behind a router. */
-  async function connection(dialler: LabPeer, ...others: LabPeer[]): Promise<void> {
+  async function connection(dialler: TunnelPeer, ...others: TunnelPeer[]): Promise<void> {
     dialler.transport.setPeers(others.map((other) => ({ peerId: other.id, addresses: [addressOf(other)] })))
     for (const other of others) {
       await vi.waitUntil(() => dialler.transport.route(other.id) && other.transport.route(dialler.id), WAIT)
     }
   }
 
-  async function pair(init: PeerInit = {}): Promise<[LabPeer, LabPeer]> {
-    const peers: [LabPeer, LabPeer] = [
+  async function pair(init: PeerInit = {}): Promise<[TunnelPeer, TunnelPeer]> {
+    const peers: [TunnelPeer, TunnelPeer] = [
       await lab.peer('home', { electionTimeoutMs: 5_000, ...init }),
       await lab.peer('server', { electionTimeoutMs: 5_000, ...init }),
     ]
@@ -91,8 +93,8 @@ describe('tunnels', () => {
     return await Promise.race([response, closed(socket).then(() => false)])
   }
 
-  async function enter(from: LabPeer, to: LabPeer): Promise<Socket> {
-    return dial(await from.transport.tunnels.entrance(to.id))
+  async function enter(from: TunnelPeer, to: TunnelPeer): Promise<Socket> {
+    return dial(await from.tunnels.entrance(to.id))
   }
 
   /**
@@ -100,13 +102,13 @@ describe('tunnels', () => {
    *
    * @returns the first bytes of that connection.
    */
-  async function ticketFor(caller: LabPeer, called: LabPeer, to = called): Promise<Buffer> {
+  async function ticketFor(caller: TunnelPeer, called: TunnelPeer, to = called): Promise<Buffer> {
     const ticket = createTicket()
     await caller.transport.call(called.id, OPEN_TUNNEL, { from: caller.id, to: to.id, ticket, callerConnects: true })
     return Buffer.concat([TUNNEL_PREFIX, ticket])
   }
 
-  function present(peer: LabPeer, header: Uint8Array): Socket {
+  function present(peer: TunnelPeer, header: Uint8Array): Socket {
     const socket = dial(addressOf(peer))
     legs.add(socket)
     socket.write(header)
@@ -255,7 +257,7 @@ describe('tunnels', () => {
   it('of a removed member close at once, with its unused tickets and its entrance', async () => {
     const [home, server] = await pair()
     await Promise.all([startNode(home), startNode(server)])
-    const entrance = await server.transport.tunnels.entrance(home.id)
+    const entrance = await server.tunnels.entrance(home.id)
     const open = [await enter(home, server), dial(entrance)]
     for (const socket of open) expect(await echoes(socket)).toBe(true)
     const header = await ticketFor(home, server)
@@ -318,7 +320,7 @@ describe('tunnels', () => {
     await startNode(server)
     await expectClosed(await enter(home, server))
     const hung = await lab.peer('hung', { limits: { tunnelSetUpMs: 100 } })
-    hung.transport.tunnels.setExit({
+    hung.tunnels.setExit({
       host: '127.0.0.1',
       addresses: ({ signal }) =>
         new Promise((_, reject) => signal?.addEventListener('abort', () => reject(signal.reason))),
@@ -330,7 +332,7 @@ describe('tunnels', () => {
   it('work again at the same entrance after a restart of the member', async () => {
     const [home, server] = await pair()
     await startNode(server)
-    const entrance = await home.transport.tunnels.entrance(server.id)
+    const entrance = await home.tunnels.entrance(server.id)
     const socket = dial(entrance)
     expect(await echoes(socket)).toBe(true)
     await server.transport.stop()
