@@ -3,7 +3,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 
 import { startPeer, until } from '../../../test/support/peers/index.ts'
 import { override } from '../../../test/support/peers/overrides.ts'
-import { MemberProgress } from '../../replica/src/membership/member-progress.ts'
+import { MemberProgress } from '../../replica/src/driver/member-progress.ts'
 import { SYSTEM_CLOCK } from '../../resources/src/waiting/clock.ts'
 import { DEFAULT_LIMITS } from '../../transport/src/limits.ts'
 import { Transport } from '../../transport/src/transport.ts'

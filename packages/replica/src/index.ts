@@ -4,8 +4,8 @@
  * @module `@pinset/replica`
  */
 export { createIdempotencyKey } from './codec/idempotency-key.ts'
-export { recoverReplica, restoreReplica } from './library/offline.ts'
-export { type ReplicaNode, startReplica, type StartReplicaOptions } from './library/replica-node.ts'
+export { recoverReplica, restoreReplica } from './start/offline.ts'
+export { type ReplicaNode, startReplica, type StartReplicaOptions } from './start/replica-node.ts'
 
 // State machines, options and results.
 export type {
@@ -42,8 +42,8 @@ export type {
   Written,
 } from '@pinset/interface'
 export type { KeyValueEnvironment } from '@pinset/storage'
-export type { ClusterNode, NodeEvents } from './library/cluster-node.ts'
-export type { OfflineOptions, Recovered, RecoverOptions, RestoreOptions } from './library/offline.ts'
+export type { ClusterNode, NodeEvents } from './start/cluster-node.ts'
+export type { OfflineOptions, Recovered, RecoverOptions, RestoreOptions } from './start/offline.ts'
 export type { FoundRows } from './reads.ts'
 export type { ProposeOptions } from './replica.ts'
 export type { BackupBytes } from './snapshot/byte-reader.ts'

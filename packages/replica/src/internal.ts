@@ -23,9 +23,9 @@ export {
   READ_OPTIONS,
   type Shape,
   WATCH_OPTIONS,
-} from './library/arguments.ts'
-export { checkStartOptions } from './library/start-arguments.ts'
-export { ClusterNode } from './library/cluster-node.ts'
+} from './start/arguments.ts'
+export { checkStartOptions } from './start/start-arguments.ts'
+export { ClusterNode } from './start/cluster-node.ts'
 export { readBackupFile, writeBackupFile } from './snapshot/backup-file.ts'
 export { assessLoss, hasFailed, recoverCluster, type RecoveryObstacle } from './recovery/recovery.ts'
 export { restoreBackup } from './recovery/restore.ts'
@@ -48,4 +48,4 @@ export { clusterIdOf, extendChain } from './state/digests.ts'
 export { IdempotencyKeys, KEY_REFUSALS } from './state/idempotency-keys.ts'
 export type { TunedMachine, TunedTable } from './state/tuning.ts'
 export type { UnappliedCommands } from './unapplied.ts'
-export { retryAfterDamage } from './peers/first-state.ts'
+export { retryAfterDamage } from './membership/first-state.ts'

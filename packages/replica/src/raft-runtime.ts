@@ -18,7 +18,6 @@ import {
   type Logger,
   type PeerId,
   RefusedError,
-  type ReplicaStatus,
   type Signer,
   type StateSnapshot,
   StoppedError,
@@ -44,10 +43,10 @@ import { membershipOf, toRaftMembership } from './codec/membership-codec.ts'
 import { Applier } from './driver/applier.ts'
 import { resolveLimits } from './driver/call-limits.ts'
 import { Driver, type DriverHandler } from './driver/driver.ts'
+import { MemberProgress } from './driver/member-progress.ts'
+import { knownCluster, Peerset } from './driver/peerset.ts'
 import { startTicking, turnScheduler } from './driver/ticker.ts'
 import { createVersionedLog } from './driver/versioned-log.ts'
-import { MemberProgress } from './membership/member-progress.ts'
-import { knownCluster, Peerset } from './membership/peerset.ts'
 import type { Clock, ReplicaStorage, ReplicaComponents } from './ports.ts'
 import { type ReplicaLimits, type ReplicaInit, type Timing, timingOf } from './settings.ts'
 import { SnapshotReception } from './snapshot/receive.ts'
@@ -55,7 +54,6 @@ import { SnapshotSender } from './snapshot/send.ts'
 import type { StateMachine } from './state-machine.ts'
 import type { Position } from './state/applied-state.ts'
 import { type AppliedEntry, checkMachine, checkStateVersion, StateMachineError } from './state/apply-entry.ts'
-import { clusterStatus, describeQuorum } from './status.ts'
 
 /**
  * A member counts as stalled if it confirms no message in ten election timeouts. With this size, an uplink of 1 Mbit/s
@@ -81,6 +79,8 @@ interface RuntimeHandler<Outcome> {
   stateDamaged(cause: Error): void
   /** This peer never uses its database again. */
   abandoned(cluster: KnownCluster, cause: Error): void
+  /** See `RaftRuntime.describeQuorum`. */
+  describeQuorum(): string
 }
 
 /** For callers of a peer that has halted. */
@@ -327,13 +327,9 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
     return this.#dialer.connectionReports?.() ?? new Map()
   }
 
-  clusterStatus(): ReplicaStatus {
-    return clusterStatus(this)
-  }
-
   /** Explains why a call finds no leader or gets no response. */
   describeQuorum(): string {
-    return describeQuorum(clusterStatus(this), this.advise)
+    return this.#handler.describeQuorum()
   }
 
   status(): RaftStatus {

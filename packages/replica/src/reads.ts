@@ -17,7 +17,7 @@ import {
 } from '@pinset/interface'
 
 import { CONSENSUS_METHODS } from './codec/rpc-codec.ts'
-import type { Access, Gate } from './peers/gate.ts'
+import type { Access, Gate } from './membership/gate.ts'
 import type { RaftRuntime } from './raft-runtime.ts'
 import type { Key, Table } from './state-machine.ts'
 import { type RangeOptions, type RangePage, readRange } from './state/ranges.ts'

@@ -37,18 +37,18 @@ import { scaleCallLimits } from './driver/call-limits.ts'
 import { turnScheduler } from './driver/ticker.ts'
 import { SyncEmitter } from './emitter.ts'
 import { LeaderTasks } from './leader-tasks.ts'
-import { handOver, leadAlone, MembershipChanges, newcomerAt, transferLeadership } from './peers/changes.ts'
-import { ClusterMembers } from './peers/cluster-members.ts'
-import { StateComparison } from './peers/compare.ts'
-import { waitForFirstState } from './peers/first-state.ts'
-import { type Access, Gate } from './peers/gate.ts'
-import { keepIntroducing } from './peers/introductions.ts'
-import { Joiner } from './peers/joiner.ts'
-import { replaceWhenLed } from './peers/leader-search.ts'
-import { MemberClocks } from './peers/member-clocks.ts'
-import { ProgressReports } from './peers/progress-reports.ts'
-import { promotions } from './peers/promotions.ts'
-import { describeSelf, SelfRecord } from './peers/self-record.ts'
+import { handOver, leadAlone, MembershipChanges, newcomerAt, transferLeadership } from './membership/changes.ts'
+import { ClusterMembers } from './membership/cluster-members.ts'
+import { StateComparison } from './membership/compare.ts'
+import { waitForFirstState } from './membership/first-state.ts'
+import { type Access, Gate } from './membership/gate.ts'
+import { keepIntroducing } from './membership/introductions.ts'
+import { Joiner } from './membership/joiner.ts'
+import { replaceWhenLed } from './membership/leader-search.ts'
+import { MemberClocks } from './membership/member-clocks.ts'
+import { ProgressReports } from './membership/progress-reports.ts'
+import { promotions } from './membership/promotions.ts'
+import { describeSelf, SelfRecord } from './membership/self-record.ts'
 import type { ReplicaComponents } from './ports.ts'
 import { haltedError, RaftRuntime } from './raft-runtime.ts'
 import { type FoundRows, Reader } from './reads.ts'
@@ -60,7 +60,7 @@ import type { Key, Table } from './state-machine.ts'
 import type { AppliedEntry } from './state/apply-entry.ts'
 import { COMMAND_KEYS, decodeOutcome } from './state/command-keys.ts'
 import { type RangeOptions, type RangePage } from './state/ranges.ts'
-import { StatusWatch } from './status.ts'
+import { clusterStatus, describeQuorum, StatusWatch } from './status.ts'
 import { type UnappliedCommands, visitUnapplied } from './unapplied.ts'
 import { type AppliedCommands, visitApplied, watch, type WatchOptions } from './watch.ts'
 import { Forwarder } from './writes/forwarder.ts'
@@ -131,6 +131,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
 
     // The runtime has Raft, the log and the state. It reports here, because it does not know the parts that use it.
     const runtime: RaftRuntime<Command, Outcome> = new RaftRuntime(components, init, {
+      describeQuorum: () => describeQuorum(clusterStatus(runtime), init.advise),
       ticked: () => this.#ticked(),
       softStateChanged: (isLeaderOrTermNew) => this.#softStateChanged(isLeaderOrTermNew),
       membershipChanged: () => this.#membershipChanged(),
@@ -398,7 +399,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   }
 
   status(): ReplicaStatus {
-    return this.#runtime.clusterStatus()
+    return clusterStatus(this.#runtime)
   }
 
   time(): ReturnType<Replication['time']> {

@@ -5,7 +5,7 @@
 import { type AbortOptions, NoLeaderError } from '@pinset/interface'
 
 import type { DecodedEntry } from './codec/entry-codec.ts'
-import type { Gate } from './peers/gate.ts'
+import type { Gate } from './membership/gate.ts'
 import type { RaftRuntime } from './raft-runtime.ts'
 import { findSkipped, RING_SIZE, SKIPPED, skippedKey, type SkippedRow } from './state/skipped-commands.ts'
 import { isRollback } from './state/staged-backup.ts'

@@ -11,7 +11,7 @@ export const consensusMembershipMutants: readonly Mutant[] = [
   {
     id: 'c-p40-admission-by-peer-id-alone',
     breaks: 'P40',
-    file: `${replica}/peers/cluster-members.ts`,
+    file: `${replica}/membership/cluster-members.ts`,
     find: 'if (records.some((record) => record.storageId === storageId)) return null',
     replace: 'if (records.length > 0) return null',
     harm: 'A peer that has lost its disk still takes part as the voter that it was before.',
@@ -26,7 +26,7 @@ export const consensusMembershipMutants: readonly Mutant[] = [
   },
   {
     id: 'c-voucher-away-member-is-forgotten',
-    file: `${replica}/peers/changes.ts`,
+    file: `${replica}/membership/changes.ts`,
     find: 'matchIndex >= index',
     replace: 'matchIndex >= 0',
     harm: 'A member that was away knows none of the signers, and refuses the leader.',
@@ -58,7 +58,7 @@ export const consensusMembershipMutants: readonly Mutant[] = [
   },
   {
     id: 'c-voucher-is-not-verified',
-    file: `${replica}/peers/introductions.ts`,
+    file: `${replica}/membership/introductions.ts`,
     find: '(await signer.verify(voucher.signer, text, voucher))',
     replace: 'true',
     harm: 'A stranger invents a voucher.',
@@ -66,7 +66,7 @@ export const consensusMembershipMutants: readonly Mutant[] = [
   },
   {
     id: 'c-voucher-outlasts-a-removal',
-    file: `${replica}/membership/peerset.ts`,
+    file: `${replica}/driver/peerset.ts`,
     find: 'index >= trust.index',
     replace: 'index >= 0',
     harm: 'An introduced peer stays in after its removal.',
@@ -74,7 +74,7 @@ export const consensusMembershipMutants: readonly Mutant[] = [
   },
   {
     id: 'c-voucher-outlasts-the-election',
-    file: `${replica}/peers/cluster-members.ts`,
+    file: `${replica}/membership/cluster-members.ts`,
     find: 'hasLeader && peerset.forgetIntroduced',
     replace: 'false && peerset.forgetIntroduced',
     harm: 'A peer whose addition was overwritten stays in, and no list shows it.',
@@ -82,7 +82,7 @@ export const consensusMembershipMutants: readonly Mutant[] = [
   },
   {
     id: 'c-voucher-counts-under-a-leader',
-    file: `${replica}/peers/cluster-members.ts`,
+    file: `${replica}/membership/cluster-members.ts`,
     find: '!this.#hasLeader() && ',
     replace: '',
     harm: 'A peer whose addition was overwritten gets into a healthy cluster.',
@@ -108,14 +108,14 @@ export const consensusMembershipMutants: readonly Mutant[] = [
   {
     id: 'c-stranger-is-let-in',
     breaks: 'P23',
-    file: `${replica}/peers/cluster-members.ts`,
+    file: `${replica}/membership/cluster-members.ts`,
     find: 'if (known === undefined) return `',
     replace: "if (known === undefined) return storageId !== '' ? null : `",
     harm: 'Anyone who knows the secret can become leader and remove acknowledged pins.',
   },
   {
     id: 'c-told-member-is-not-let-in',
-    file: `${replica}/membership/peerset.ts`,
+    file: `${replica}/driver/peerset.ts`,
     find: 'this.#told !== null && this.#told.index > this.#committedIndex',
     replace: 'this.#told?.appliedTerm === 0 && this.#told.index > this.#committedIndex',
     harm: 'A member that was away refuses connections from a new leader, which needs its vote.',
@@ -123,14 +123,14 @@ export const consensusMembershipMutants: readonly Mutant[] = [
   {
     id: 'c-p23-old-membership-tells-of-a-removal',
     breaks: 'P23',
-    file: `${replica}/membership/peerset.ts`,
+    file: `${replica}/driver/peerset.ts`,
     find: 'return appliedIndex >= this.newest.index || appliedTerm > this.#lastTerm()',
     replace: 'return appliedIndex + appliedTerm + this.#lastTerm() >= 0',
     harm: 'A member that lags behind makes a newer member believe that it was removed.',
   },
   {
     id: 'c-change-that-was-lost-holds-for-ever',
-    file: `${replica}/membership/peerset.ts`,
+    file: `${replica}/driver/peerset.ts`,
     find: 'return appliedIndex >= this.newest.index || appliedTerm > this.#lastTerm()',
     replace: 'return (this.#told?.index ?? appliedIndex) >= this.newest.index && appliedTerm + this.#lastTerm() >= 0',
     harm: 'A peer believes for ever that it is a member, because of a change that only its own log contains.',
@@ -138,7 +138,7 @@ export const consensusMembershipMutants: readonly Mutant[] = [
   {
     id: 'c-p39-learner-far-behind-is-promoted',
     breaks: 'P39',
-    file: `${replica}/peers/promotions.ts`,
+    file: `${replica}/membership/promotions.ts`,
     find: 'view.healthOf(peerId)',
     replace: "'caught-up'",
     and: [promoteUncompared],
@@ -147,7 +147,7 @@ export const consensusMembershipMutants: readonly Mutant[] = [
   {
     id: 'c-promotion-waits-for-a-commit',
     breaks: 'P39',
-    file: `${replica}/peers/promotions.ts`,
+    file: `${replica}/membership/promotions.ts`,
     find: 'if (!view.membershipCommitted) return null',
     replace: '',
     and: [promoteUncompared],
@@ -218,7 +218,7 @@ export const consensusMembershipMutants: readonly Mutant[] = [
   },
   {
     id: 'c-needed-voter-is-removed',
-    file: `${replica}/peers/changes.ts`,
+    file: `${replica}/membership/changes.ts`,
     find: 'if (why === null) return',
     replace: "if (why !== '') return",
     harm: 'While one of three voters is down, another voter is removed by mistake, and all writes stop.',
@@ -226,14 +226,14 @@ export const consensusMembershipMutants: readonly Mutant[] = [
   {
     id: 'c-word-about-an-earlier-database-binds',
     breaks: 'P40',
-    file: `${replica}/peers/joiner.ts`,
+    file: `${replica}/membership/joiner.ts`,
     find: 'if (!record.members.some((each) => each.peerId === peerId && each.storageId === storageId)) {',
     replace: 'if (!record.members.some((each) => each.peerId === peerId)) {',
     harm: 'A wiped peer accepts a membership that lists only its old database. It does not ask to join again, and never becomes a member.',
   },
   {
     id: 'c-later-epoch-is-ignored',
-    file: `${replica}/peers/cluster-members.ts`,
+    file: `${replica}/membership/cluster-members.ts`,
     find: 'response.epoch === epoch && peerset.learn(',
     replace: 'peerset.learn(',
     harm: 'After a recovery, a healthy majority believes that it was removed.',

@@ -232,7 +232,7 @@ export const consensusMutants: readonly Mutant[] = [
   },
   {
     id: 'c-clock-of-the-leader-alone',
-    file: `${replica}/peers/member-clocks.ts`,
+    file: `${replica}/membership/member-clocks.ts`,
     find: 'return Math.abs(ownMs - limitedMs) > TOLERANCE_MS ? limitedMs : ownMs',
     replace: 'return ownMs',
     harm: 'While the leader has a wrong clock, every new idempotency key counts as too old.',
@@ -276,14 +276,14 @@ export const consensusMutants: readonly Mutant[] = [
   },
   {
     id: 'c-database-is-given-up-without-a-leader',
-    file: `${replica}/peers/leader-search.ts`,
+    file: `${replica}/membership/leader-search.ts`,
     find: 'CONSENSUS_METHODS.confirmLeader',
     replace: 'CONSENSUS_METHODS.membership',
     harm: 'When a majority has damaged databases, their peers show no pins any more.',
   },
   {
     id: 'c-healthy-peer-is-replaced',
-    file: `${replica}/peers/changes.ts`,
+    file: `${replica}/membership/changes.ts`,
     find: 'if (isReplacement && this.#isRunning(removedOrDemoted)) {',
     replace: 'if (isReplacement && removedOrDemoted === null) {',
     harm: 'A second process with the identity of a healthy voter replaces that voter in the cluster.',
@@ -291,7 +291,7 @@ export const consensusMutants: readonly Mutant[] = [
   {
     id: 'c-p31-uncommitted-removal-silences-a-voter',
     breaks: 'P31',
-    file: `${replica}/membership/peerset.ts`,
+    file: `${replica}/driver/peerset.ts`,
     find: "return index <= this.#committedIndex ? 'removed' : 'member'",
     replace: "return 'removed'",
     harm: 'A voter stops taking part before its removal is committed, and no leader can be elected.',

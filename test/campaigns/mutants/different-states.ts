@@ -2,7 +2,7 @@
 import type { Edit, Mutant } from './mutant.ts'
 
 const replica = 'packages/replica/src'
-const compare = `${replica}/peers/compare.ts`
+const compare = `${replica}/membership/compare.ts`
 const verdict = `${replica}/membership/state-verdict.ts`
 
 const file = 'packages/replica/test/different-states.long.test.ts'
@@ -11,7 +11,7 @@ const verdictTest = { file: 'packages/replica/test/membership/state-verdict.test
 
 /** The comparison also keeps out a learner that has stopped, or is far behind. */
 export const promoteUncompared: Edit = {
-  file: `${replica}/peers/promotions.ts`,
+  file: `${replica}/membership/promotions.ts`,
   find: "if (change.kind === 'promote-peer') {",
   replace: "if (change.kind === 'promote-peer' && signal.aborted) {",
 }
@@ -98,7 +98,7 @@ export const differentStateMutants: readonly Mutant[] = [
   },
   {
     id: 'c-states-backups-are-replaced',
-    file: `${replica}/peers/gate.ts`,
+    file: `${replica}/membership/gate.ts`,
     find: "backup: ['stopped', 'removed', 'not-joined', 'diverged']",
     replace: "backup: ['stopped', 'removed', 'not-joined']",
     harm: 'Backups of a wrong state replace the good ones.',
@@ -106,7 +106,7 @@ export const differentStateMutants: readonly Mutant[] = [
   },
   {
     id: 'c-states-differing-peer-takes-writes',
-    file: `${replica}/peers/gate.ts`,
+    file: `${replica}/membership/gate.ts`,
     find: "write: ['stopped', 'removed', 'halted', 'diverged']",
     replace: "write: ['stopped', 'removed', 'halted']",
     harm: 'A peer writes what it has decided from a wrong state.',
@@ -122,7 +122,7 @@ export const differentStateMutants: readonly Mutant[] = [
   },
   {
     id: 'c-states-outvoted-is-not-saved',
-    file: 'packages/replica/src/peers/compare.ts',
+    file: 'packages/replica/src/membership/compare.ts',
     find: 'await this.#saveOutvoted',
     replace: 'if (signal.aborted) await this.#saveOutvoted',
     harm: 'A wrong majority erases the only right state.',

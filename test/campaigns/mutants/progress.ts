@@ -58,7 +58,7 @@ export const progressMutants: readonly Mutant[] = [
   },
   {
     id: 'progress-leaving-voters-swap-places',
-    file: `${replica}/peers/changes.ts`,
+    file: `${replica}/membership/changes.ts`,
     find: ' && this.#handedOverAt !== newest.index',
     replace: '',
     harm: 'Two voters that leave at once cause hundreds of elections, and neither leaves.',
@@ -66,7 +66,7 @@ export const progressMutants: readonly Mutant[] = [
   },
   {
     id: 'progress-unheard-voter-is-not-reported',
-    file: `${replica}/membership/member-progress.ts`,
+    file: `${replica}/driver/member-progress.ts`,
     find: "suffrage === 'voter' || ",
     replace: '',
     harm: 'A follower says that a failure is tolerated, while a voter gets no entries.',
@@ -74,7 +74,7 @@ export const progressMutants: readonly Mutant[] = [
   },
   {
     id: 'progress-unconfirmed-learner-blocks-others',
-    file: `${replica}/peers/promotions.ts`,
+    file: `${replica}/membership/promotions.ts`,
     find: 'if (change === null) this.#postponed.clear()',
     replace: 'this.#postponed.clear()',
     harm: 'A healthy learner gets no vote while a better placed one applies slowly.',
@@ -154,7 +154,7 @@ export const progressMutants: readonly Mutant[] = [
   },
   {
     id: 'progress-short-silence-clears-the-record',
-    file: `${replica}/membership/member-progress.ts`,
+    file: `${replica}/driver/member-progress.ts`,
     find: 'const AWAY_AFTER = 3',
     replace: 'const AWAY_AFTER = 1',
     harm: 'A voter that hears nobody counts as working after each of its pre-votes, and keeps its vote.',
@@ -258,7 +258,7 @@ export const progressMutants: readonly Mutant[] = [
   },
   {
     id: 'progress-stuck-voter-keeps-its-vote',
-    file: `${replica}/membership/member-progress.ts`,
+    file: `${replica}/driver/member-progress.ts`,
     find: " || (obstacle !== undefined && obstacle.kind !== 'behind')",
     replace: '',
     harm: 'A voter with a hanging disk is never replaced.',

@@ -105,7 +105,7 @@ export const soundLogMutants: readonly Mutant[] = [
   },
   {
     id: 'sound-log-starts-with-an-empty-state',
-    file: 'packages/replica/src/peers/first-state.ts',
+    file: 'packages/replica/src/membership/first-state.ts',
     find: 'if (haltCause !== null && appliedIndex === 0) throw haltCause',
     replace: '',
     harm: 'The APIs and the pin tracker start without a pinset.',

@@ -4,7 +4,7 @@ import type { Mutant } from './mutant.ts'
 export const upgradeMutants: readonly Mutant[] = [
   {
     id: 'c-upgrade-leader-takes-a-new-membership',
-    file: 'packages/replica/src/peers/changes.ts',
+    file: 'packages/replica/src/membership/changes.ts',
     find: 'if (hasNewerFormat)',
     replace: 'if (false)',
     harm: 'A membership that old members cannot read blocks the log.',

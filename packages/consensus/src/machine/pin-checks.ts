@@ -3,7 +3,15 @@
  *
  * Every peer must get the same outcome, so a new check or another order needs a new `OPERATION_VERSION`.
  */
-import { ADMIN_OWNER, ALL_PEERS, NOT_PINNED_INDEX, type PinOutcome, type PinRecord, SHARD_OWNER, type StoredRequest } from '@pinset/interface'
+import {
+  ADMIN_OWNER,
+  ALL_PEERS,
+  NOT_PINNED_INDEX,
+  type PinOutcome,
+  type PinRecord,
+  SHARD_OWNER,
+  type StoredRequest,
+} from '@pinset/interface'
 import type { Rows } from '@pinset/replica'
 
 import type { PinsetCommand } from '../codec/command-codec.ts'
@@ -76,7 +84,9 @@ function checkOwner({ given }: IncomingRequest): Failure | undefined {
 
 /** The writer must have seen the current settings and versions of the name. */
 function checkName({ given, row, replaced, names }: IncomingRequest): Failure | undefined {
-  return names.allows(given, replaced) ? undefined : { kind: 'conflict', modifiedIndex: row?.modifiedIndex ?? NOT_PINNED_INDEX }
+  return names.allows(given, replaced)
+    ? undefined
+    : { kind: 'conflict', modifiedIndex: row?.modifiedIndex ?? NOT_PINNED_INDEX }
 }
 
 /** The leader has marked the denied pins in the command. An existing request may still change. */

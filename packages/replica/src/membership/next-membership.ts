@@ -30,6 +30,7 @@ import {
   type MembershipOperation,
   type Voucher,
 } from '../codec/membership-codec.ts'
+import { isLastVoter } from '../driver/peerset.ts'
 import { clusterIdOf } from '../state/digests.ts'
 import { admit, revokeUnnamedInvitations, withoutReturning } from './invitations.ts'
 import { nextSettings } from './next-settings.ts'
@@ -310,12 +311,6 @@ function memberOf(membership: Membership, peerId: PeerId): Member | undefined {
 
 function without(membership: Membership, member: Member): Membership {
   return { ...membership, members: membership.members.filter((other) => other !== member) }
-}
-
-export function isLastVoter(membership: Membership, member: Member): boolean {
-  return (
-    member.suffrage === 'voter' && membership.members.every((other) => other === member || other.suffrage !== 'voter')
-  )
 }
 
 function unknownPeer(peerId: PeerId): MembershipDecision {

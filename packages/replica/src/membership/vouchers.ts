@@ -5,20 +5,13 @@
  * and of the replaced one get this entry. So whoever has the voucher for an index was a member at this index, or later.
  * docs/decisions/joining.md has the whole argument.
  */
-import type { PeerId, StreamIdentity } from '@pinset/interface'
+import type { StreamIdentity } from '@pinset/interface'
 
 import { LOG_LIMITS } from '../codec/limits.ts'
 import type { Voucher } from '../codec/membership-codec.ts'
+import type { Trust } from '../driver/peerset.ts'
 
 type Claim = Pick<Voucher, 'signer' | 'index'>
-
-/** The vouchers that a peer accepts. */
-export interface Trust {
-  /** The newest membership that the peer knows to be committed. */
-  readonly index: number
-  /** The members of this membership, and of later ones in the log. */
-  readonly signers: readonly PeerId[]
-}
 
 /** What the leader signs. */
 export function voucherText({ clusterId, epoch }: Omit<StreamIdentity, 'storageId'>, index: number): string {

@@ -20,8 +20,8 @@ import {
 } from '@pinset/transport'
 import { randomUUID } from 'node:crypto'
 
+import { retryAfterDamage } from '../membership/first-state.ts'
 import { isPrepared } from '../membership/invitations.ts'
-import { retryAfterDamage } from '../peers/first-state.ts'
 import type { ReplicaComponents } from '../ports.ts'
 import type { AnyReplica } from '../replica.ts'
 import { type JoinInit, type ReplicaInit, timingOf } from '../settings.ts'

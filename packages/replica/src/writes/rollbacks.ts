@@ -15,8 +15,8 @@ import {
 import type { EntryId } from '@pinset/raft'
 
 import { batch, type RollbackStep } from '../codec/entry-codec.ts'
+import type { MemberClocks } from '../membership/member-clocks.ts'
 import { checkMembersKnow } from '../membership/quorum.ts'
-import type { MemberClocks } from '../peers/member-clocks.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
 import { checkBackup } from '../recovery/restore.ts'
 import { type BackupSource, checkSignature } from '../snapshot/backup-file.ts'

@@ -1,7 +1,7 @@
 import type { Logger, Member, Rpc } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { Joiner } from '../../src/peers/joiner.ts'
+import { Joiner } from '../../src/membership/joiner.ts'
 import { CLUSTER_ID, committed, MemberRpc } from '../fakes/member-rpc.ts'
 import { microtasks } from '../support/manual-scheduler.ts'
 import { partOfRuntime } from '../support/part-of-runtime.ts'

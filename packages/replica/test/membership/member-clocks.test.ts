@@ -1,7 +1,7 @@
 import { silentLogger } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { MemberClocks } from '../../src/peers/member-clocks.ts'
+import { MemberClocks } from '../../src/membership/member-clocks.ts'
 import { partOfRuntime } from '../support/part-of-runtime.ts'
 import { member, START_MS } from '../support/samples.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'

@@ -1,7 +1,7 @@
 import { type Member, NO_MEMBERS } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { type LeaderView, PromotionWatch } from '../../src/peers/promotions.ts'
+import { type LeaderView, PromotionWatch } from '../../src/membership/promotions.ts'
 import { member, peer } from '../support/samples.ts'
 
 const learner = { suffrage: 'learner' } as const

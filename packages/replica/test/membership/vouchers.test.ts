@@ -8,7 +8,8 @@ import type { PeerId } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { LOG_LIMITS } from '../../src/codec/limits.ts'
-import { isTrusted, nextVouchers, type Trust } from '../../src/membership/vouchers.ts'
+import type { Trust } from '../../src/driver/peerset.ts'
+import { isTrusted, nextVouchers } from '../../src/membership/vouchers.ts'
 import { peer } from '../support/samples.ts'
 
 const MAX_CHANGES = 4

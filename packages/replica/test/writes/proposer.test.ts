@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 
 import { EntryCodec } from '../../src/codec/entry-codec.ts'
 import { type LeaderResponse } from '../../src/codec/rpc-messages.ts'
-import type { MemberClocks } from '../../src/peers/member-clocks.ts'
+import type { MemberClocks } from '../../src/membership/member-clocks.ts'
 import { Proposer } from '../../src/writes/proposer.ts'
 import { NOTES, notes, type NotesMachine } from '../support/notes-machine.ts'
 import { partOfRuntime } from '../support/part-of-runtime.ts'

@@ -61,12 +61,12 @@ parentPort?.on('message', (request: readonly Statement[] | null) => {
   if (request === null) {
     commit()
     db.close()
-    return parentPort.close()
+    return parentPort?.close()
   }
   try {
     if (!db.isTransaction) db.exec('BEGIN')
     timer ??= setTimeout(commit, commitMs)
-    parentPort.postMessage(`[${request.map(execute).join()}]`)
+    parentPort?.postMessage(`[${request.map(execute).join()}]`)
   } catch (error) {
     fail(error, false)
   }

@@ -4,10 +4,10 @@ import { delay } from '@pinset/resources'
 import { isDeepStrictEqual } from 'node:util'
 
 import { type MembershipChange } from '../codec/membership-change.ts'
-import { type Health, nextVoterChange, type VoterView } from '../membership/voters.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
 import type { MembershipChanges } from './changes.ts'
 import type { StateComparison } from './compare.ts'
+import { type Health, nextVoterChange, type VoterView } from './voters.ts'
 
 /** Sends a change to the leader, and waits until it is applied. */
 export interface Requests {

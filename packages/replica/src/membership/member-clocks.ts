@@ -8,8 +8,8 @@
  */
 import type { PeerId } from '@pinset/interface'
 
-import { votersOf } from '../membership/voters.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
+import { votersOf } from './voters.ts'
 
 /** A clock that is further off is wrong. Slow responses alone make a difference of some seconds. */
 const TOLERANCE_MS = 10_000

@@ -4,9 +4,9 @@ import * as z from 'zod'
 
 import { MAX_FINGERPRINT_BYTES } from '../codec/limits.ts'
 import { DEFAULT_LIMITS } from '../settings.ts'
-import type { StartOptions, StartSettings } from '../start/start-node.ts'
 import type { TunedMachine } from '../state/tuning.ts'
 import { ABORT_OPTIONS, checkArgument, type Shape, TABLE, VOTE } from './arguments.ts'
+import type { StartOptions, StartSettings } from './start-node.ts'
 
 /** The start parses each address. */
 const ADDRESSES = z.array(z.unknown())

@@ -16,9 +16,9 @@ import * as z from 'zod'
 
 import type { AnyReplica } from '../replica.ts'
 import type { BackupBytes } from '../snapshot/byte-reader.ts'
-import { type Address, type PeerIdInput, toPeerId } from '../start/inputs.ts'
-import type { StartedNode } from '../start/start-node.ts'
 import { ABORT_OPTIONS, BACKUP, checkArgument, checkOptions, READ_OPTIONS, VOTE } from './arguments.ts'
+import { type Address, type PeerIdInput, toPeerId } from './inputs.ts'
+import type { StartedNode } from './start-node.ts'
 
 /** The events of a node, by name. */
 export type NodeEvents = Omit<ReplicaEvents, 'membership:change' | 'settings:change'>

@@ -2,7 +2,7 @@ import { type Member, type PeerId, NO_MEMBERS } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { encodeAdmissionRecord, encodeMembershipEntry } from '../../src/codec/membership-codec.ts'
-import { Peerset, type ToldMembers } from '../../src/membership/peerset.ts'
+import { Peerset, type ToldMembers } from '../../src/driver/peerset.ts'
 import { CLUSTER_ID } from '../fakes/member-rpc.ts'
 import { member } from '../support/samples.ts'
 

@@ -3,7 +3,7 @@
  * records.
  *
  * A member knows best why it cannot advance, and only the leader sees how far each log is. So both report to all other
- * members, see `peers/progress-reports.ts`.
+ * members, see `membership/progress-reports.ts`.
  */
 import type { Dialer, Logger, Obstacle, PeerId, Progress } from '@pinset/interface'
 import { bytesText, nameOf, obstacleText } from '@pinset/model'

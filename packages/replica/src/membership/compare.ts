@@ -9,11 +9,11 @@ import { delay, repeat } from '@pinset/resources'
 
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
 import { type Checkpoint, CHECKPOINT_MS } from '../driver/checkpoints.ts'
-import { StateVerdict, type Verdict, type VoterCheckpoints } from '../membership/state-verdict.ts'
-import { votersOf } from '../membership/voters.ts'
 import { type ReplicaComponents } from '../ports.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
 import type { MemberClocks } from './member-clocks.ts'
+import { StateVerdict, type Verdict, type VoterCheckpoints } from './state-verdict.ts'
+import { votersOf } from './voters.ts'
 
 /**
  * All members are asked after so many election timeouts. Until the first verdict, and during a difference, the voters

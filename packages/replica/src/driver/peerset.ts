@@ -27,8 +27,14 @@ import {
   vouchersOf,
 } from '../codec/membership-codec.ts'
 import type { CommittedMembership } from '../codec/rpc-codec.ts'
-import { isLastVoter } from './next-membership.ts'
-import type { Trust } from './vouchers.ts'
+
+/** The vouchers that a peer accepts. */
+export interface Trust {
+  /** The newest membership that the peer knows to be committed. */
+  readonly index: number
+  /** The members of this membership, and of later ones in the log. */
+  readonly signers: readonly PeerId[]
+}
 
 /** The newest committed members, as told by a member that has applied the log up to an entry. */
 export type ToldMembers = Omit<CommittedMembership, 'clusterId' | 'epoch'>
@@ -263,4 +269,10 @@ export function knownCluster(
     // The vote of this peer counts until it is removed: the others must be a majority without it.
     canRejoin: self !== undefined && voters.length >= (self.suffrage === 'voter' ? 2 : 1),
   }
+}
+
+export function isLastVoter(membership: Membership, member: Member): boolean {
+  return (
+    member.suffrage === 'voter' && membership.members.every((other) => other === member || other.suffrage !== 'voter')
+  )
 }

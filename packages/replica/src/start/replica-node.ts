@@ -3,7 +3,6 @@ import * as z from 'zod'
 
 import type { FoundRows } from '../reads.ts'
 import { type ProposeOptions, Replica } from '../replica.ts'
-import { type StartedNode, startNode, type StartOptions } from '../start/start-node.ts'
 import type { Key, StateMachine, Table } from '../state-machine.ts'
 import { checkMachine } from '../state/apply-entry.ts'
 import { type RangeOptions, type RangePage } from '../state/ranges.ts'
@@ -19,6 +18,7 @@ import {
 } from './arguments.ts'
 import { ClusterNode } from './cluster-node.ts'
 import { checkStartOptions, MACHINE } from './start-arguments.ts'
+import { type StartedNode, startNode, type StartOptions } from './start-node.ts'
 
 const KEY = z.union([z.string(), z.instanceof(Uint8Array)], 'expected a string or a Uint8Array')
 const KEYS = z.array(KEY)

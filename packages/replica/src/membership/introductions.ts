@@ -3,8 +3,8 @@ import { type Member, NotAdmittedError, type PeerId, type Rpc } from '@pinset/in
 import { repeat } from '@pinset/resources'
 
 import { CONSENSUS_METHODS, type Introduction } from '../codec/rpc-codec.ts'
-import { isTrusted, voucherText } from '../membership/vouchers.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
+import { isTrusted, voucherText } from './vouchers.ts'
 
 /** Election timeouts between two rounds. */
 const PAUSE = 2

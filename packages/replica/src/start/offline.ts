@@ -25,14 +25,14 @@ import { assessLoss, type Loss, recoverCluster, type RecoveryObstacle } from '..
 import { restoreBackup } from '../recovery/restore.ts'
 import { newestMembership } from '../recovery/stored-log.ts'
 import { type BackupBytes, ByteReader } from '../snapshot/byte-reader.ts'
-import { initDirectoryVersion, lockForVersion, VERSION_FILE } from '../start/directory-version.ts'
-import { IDENTITY_FILE } from '../start/identity.ts'
-import { parsePreparedSecret, preparedInvitation } from '../start/prepared-secret.ts'
-import { openIdentity, type StartNetwork, type StartSettings } from '../start/start-node.ts'
-import { type Owned, stopAll } from '../start/stop-all.ts'
 import type { StoredMachine } from '../state/replica-tables.ts'
 import { BACKUP } from './arguments.ts'
+import { initDirectoryVersion, lockForVersion, VERSION_FILE } from './directory-version.ts'
+import { IDENTITY_FILE } from './identity.ts'
+import { parsePreparedSecret, preparedInvitation } from './prepared-secret.ts'
 import { checkOfflineOptions } from './start-arguments.ts'
+import { openIdentity, type StartNetwork, type StartSettings } from './start-node.ts'
+import { type Owned, stopAll } from './stop-all.ts'
 
 /** Give these options the same values as at the start of the node. */
 export interface OfflineOptions
