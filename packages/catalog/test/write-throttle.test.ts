@@ -24,7 +24,7 @@ async function createThrottle(backlogs: (number | null)[], maxPauseMs = 3_600_00
 }
 
 /** Writes pins until one has to wait. */
-function findPause(throttle: WriteThrottle, signal?: AbortSignal): Promise<{ readonly ended: Promise<void> }> {
+function findPause(throttle: WriteThrottle, signal?: AbortSignal): Promise<{ readonly ended: Promise<unknown> }> {
   return vi.waitUntil(() => {
     const ended = throttle.admit(pinsPerCheck, { signal })
     return ended && { ended }

@@ -33,6 +33,7 @@ import {
 } from '@pinset/interface'
 import { bytesKey, cidOfRequestId, requestWithId } from '@pinset/model'
 import { Replica, type ReplicaComponents, type ReplicaInit } from '@pinset/replica/internal'
+import { Conditions } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import { listCids, type PinsetCommand, toCommand } from './codec/command-codec.ts'
@@ -206,17 +207,9 @@ export class PinsetConsensus
   }
 
   async #untilResumed(signal: AbortSignal): Promise<void> {
-    const { promise, resolve } = Promise.withResolvers<void>()
-    const check = (): void => {
-      if (signal.aborted || !this.isOnHold()) resolve()
-    }
-    const unsubscribe = this.events.on('entries:apply', check)
-    signal.addEventListener('abort', check)
-
-    await promise
-    unsubscribe()
-    signal.removeEventListener('abort', check)
-    signal.throwIfAborted()
+    const conditions = new Conditions()
+    const unsubscribe = this.events.on('entries:apply', () => conditions.check())
+    await conditions.until(() => !this.isOnHold(), { signal }).finally(unsubscribe)
   }
 
   async logDefaults(defaults: Partial<PinDefaults>, options: AbortOptions = {}): Promise<Written> {

@@ -95,7 +95,7 @@ export async function sumStoredBytes(node: DagReader, root: CID): Promise<Stored
 
 /** The size of a block and of the DAGs below it. Only dag-pb declares these, and nothing proves them. */
 export function sumDeclaredBytes(cid: CID, block: Uint8Array): number {
-  return readParts(cid, block).reduce((sum, { bytes }) => sum + bytes, block.length)
+  return block.length + sumBy(readParts(cid, block), ({ bytes }) => bytes)
 }
 
 /**
@@ -164,7 +164,7 @@ async function* searchTop(node: DagReader, root: CID): AsyncGenerator<Estimate |
       node,
       links.filter(({ cid }) => seen.add(cid)),
     )
-    sum.missingBytes += missing.reduce((all, { bytes }) => all + bytes, block.length) - part.bytes
+    sum.missingBytes += block.length + sumBy(missing, ({ bytes }) => bytes) - part.bytes
     sum.storedBytes += storedBytes
     sum.links += links.length
     lastMissing = missing.at(-1)?.cid ?? lastMissing

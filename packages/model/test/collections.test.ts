@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 
-import { splitList, sumBy } from '../src/index.ts'
+import { splitList, sumBy, takeMatches } from '../src/index.ts'
 
 describe('sumBy', () => {
   it('adds the values of any iterable, and gives 0 for no items', () => {
@@ -18,5 +18,17 @@ describe('splitList', () => {
   it('returns no empty part', () => {
     expect(splitList([1, 2], 2)).toEqual([[1, 2]])
     expect(splitList([], 2)).toEqual([])
+  })
+})
+
+describe('takeMatches', () => {
+  it('counts only matching items, skips empty pages, and reads no page after the limit', async () => {
+    async function* readPages(): AsyncGenerator<number[]> {
+      yield* [[1, 2], [3], [4, 6, 8]]
+      throw new Error('this page is not needed')
+    }
+
+    const pages = takeMatches(readPages(), (item) => item % 2 === 0, 3)
+    expect(await Array.fromAsync(pages)).toEqual([[2], [4, 6]])
   })
 })

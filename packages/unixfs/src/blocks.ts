@@ -1,6 +1,7 @@
 /** Hashes finished blocks, and hands them to the caller of the builder. */
 import { type Block, DAG_PB, hasherOf, MAX_BLOCK_BYTES, RAW } from '@pinset/dag'
 import { InvalidRequestError } from '@pinset/interface'
+import { sumBy } from '@pinset/model'
 import { allocate, pause } from '@pinset/resources'
 import { CID } from 'multiformats/cid'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
@@ -46,7 +47,7 @@ export class BlockWriter {
     }
 
     const cid = CID.create(this.settings.cidVersion, DAG_PB, this.#hash(bytes))
-    const dagBytes = (node.links ?? []).reduce((sum, link) => sum + link.dagBytes, bytes.length)
+    const dagBytes = bytes.length + sumBy(node.links ?? [], (link) => link.dagBytes)
     await this.#put({ cid, bytes })
     await pause()
     return { cid, dagBytes }

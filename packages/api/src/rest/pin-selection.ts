@@ -1,7 +1,7 @@
 /** Selects pins by the options of a request. */
 import type { PIN_FILTERS, QueryOf } from '@pinset/endpoints'
 import { type AbortOptions, type Pin, type PinsetView } from '@pinset/interface'
-import { cidText, isAllocatedTo } from '@pinset/model'
+import { cidText, isAllocatedTo, takeMatches } from '@pinset/model'
 
 /** Matches texts with which a CID may begin. */
 const CID_BEGINNING = /^(?:b$|ba$|ba[e-h]|Q$|Qm)/u
@@ -31,12 +31,8 @@ export async function* selectedPins(
     ...(after === undefined ? {} : { after }),
   }
 
-  let left = limit
-  for await (const records of view.pages(range)) {
-    const pins = records.map(({ pin }) => pin).filter(isSelected)
-    if (pins.length > 0) yield pins.slice(0, left)
-    left -= pins.length
-    if (left <= 0) return
+  for await (const records of takeMatches(view.pages(range), ({ pin }) => isSelected(pin), limit)) {
+    yield records.map(({ pin }) => pin)
   }
 }
 

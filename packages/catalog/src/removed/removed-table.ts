@@ -6,6 +6,7 @@
  */
 import { type Extension, type SizedRequest, sizedRequestCodec } from '@pinset/consensus/internal'
 import { INTERNAL_OWNER } from '@pinset/interface'
+import { sumBy } from '@pinset/model'
 import { createCodec, field, type ValueOf } from '@pinset/protocol'
 import type { ApplyContext, Rows } from '@pinset/replica'
 import type { TunedTable } from '@pinset/replica/internal'
@@ -118,5 +119,5 @@ function dropOldest(rows: Rows, owner: string, queue: Queue): Queue {
 }
 
 function countBytes({ requests }: Batch): number {
-  return requests.reduce((sum, { length }) => sum + length, ROW_BYTES)
+  return ROW_BYTES + sumBy(requests, ({ length }) => length)
 }

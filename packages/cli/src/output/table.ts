@@ -1,4 +1,5 @@
 /** Fits tables and messages into a window. It uses the width that characters have in a terminal. */
+import { sumBy } from '@pinset/model'
 import stringWidth from 'fast-string-width'
 
 import type { Output } from '../io.ts'
@@ -79,7 +80,7 @@ export function fitsWindow<Row>(columns: readonly Column<Row>[], rows: readonly 
 /** Each column gets the width of its widest cell. Then the columns shrink from the right, until the table fits. */
 function fitWidths<Row>(columns: readonly Column<Row>[], rows: readonly string[][], windowWidth: number): number[] {
   const widths = columns.map((_, at) => rows.reduce((widest, row) => Math.max(widest, stringWidth(row[at] ?? '')), 0))
-  let excess = widths.reduce((sum, width) => sum + width, (columns.length - 1) * GAP.length) - windowWidth
+  let excess = sumBy(widths, (width) => width) + (columns.length - 1) * GAP.length - windowWidth
 
   for (const [at, { least }] of [...columns.entries()].toReversed()) {
     const width = widths[at] ?? 0

@@ -7,7 +7,7 @@ import {
   type PinsOptions,
   SHARD_OWNER,
 } from '@pinset/interface'
-import { isShard, shardsOf } from '@pinset/model'
+import { isShard, shardsOf, takeMatches } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 /** A view whose lists and `count` leave out the shards. `find` still finds a shard, and `held` counts it. */
@@ -51,14 +51,7 @@ async function* readPages(
   view: PinsetView,
   { limit = Infinity, ...range }: PinsOptions = {},
 ): AsyncGenerator<readonly PinRecord[]> {
-  let left = limit
-  for await (const records of view.pages(range)) {
-    const page = records.filter((record) => !isShard(record)).slice(0, left)
-    if (page.length > 0) yield page
-
-    left -= page.length
-    if (left <= 0) return
-  }
+  yield* takeMatches(view.pages(range), (record) => !isShard(record), limit)
 }
 
 async function* withoutShardOwner<Item extends { readonly owner: string }>(

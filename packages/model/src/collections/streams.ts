@@ -22,6 +22,22 @@ export function take<Item>(items: AsyncIterable<Item>, limit: number | undefined
   return limit === undefined ? items : takeFirst(items, limit)
 }
 
+/** The first `limit` matching items of a stream of pages, and then closes the source. No page is empty. */
+export async function* takeMatches<Item>(
+  pages: AsyncIterable<readonly Item[]>,
+  matches: (item: Item) => boolean,
+  limit: number,
+): AsyncGenerator<Item[]> {
+  let left = limit
+  for await (const items of pages) {
+    const page = items.filter((item) => matches(item)).slice(0, left)
+    if (page.length > 0) yield page
+
+    left -= page.length
+    if (left <= 0) return
+  }
+}
+
 async function* takeFirst<Item>(items: AsyncIterable<Item>, limit: number): AsyncGenerator<Item> {
   let count = 0
   for await (const item of items) {

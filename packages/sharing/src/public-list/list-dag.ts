@@ -8,7 +8,7 @@
  */
 import { CidSet, DAG_PB, type GetBlock, hasherOf, RAW } from '@pinset/dag'
 import { PIN_LIMITS, SourceError } from '@pinset/interface'
-import { bytesText, cidText, countText, parseCid } from '@pinset/model'
+import { bytesText, cidText, countText, parseCid, sumBy } from '@pinset/model'
 import { isSliceOver, pause } from '@pinset/resources'
 import {
   type Built,
@@ -166,7 +166,7 @@ async function writeIndexed({ put }: Blocks, node: NewNode, children: readonly N
 
 function encode(node: NewNode): Built & { readonly bytes: Uint8Array } {
   const bytes = encodeNode(node)
-  const dagBytes = (node.links ?? []).reduce((sum, link) => sum + link.dagBytes, bytes.length)
+  const dagBytes = bytes.length + sumBy(node.links ?? [], (link) => link.dagBytes)
   return { cid: CID.createV1(DAG_PB, sha256(bytes)), dagBytes, bytes }
 }
 

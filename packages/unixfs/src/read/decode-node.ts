@@ -4,7 +4,7 @@
  * `@ipld/dag-pb` turns names into text, which changes names that are not UTF-8. Here they stay bytes.
  */
 import { DAG_PB, RAW } from '@pinset/dag'
-import { cidFromBytes } from '@pinset/model'
+import { cidFromBytes, sumBy } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 /** The content is not a valid file or directory, or not the kind that the caller needs. */
@@ -148,7 +148,7 @@ function decodeDagPb(block: Buffer): UnixfsNode {
   const mode = numberOf(permissions)
   const mtimeNanoseconds = numberOf(nanoseconds)
   const mtimeSeconds = time && (numberOf(seconds) ?? 0) + (mtimeNanoseconds ?? 0) / 1e9
-  const dagBytes = links.reduce((sum, link) => sum + link.dagBytes, block.length)
+  const dagBytes = block.length + sumBy(links, (link) => link.dagBytes)
   const common = { mode, mtimeSeconds, mtimeNanoseconds, dagBytes, blockBytes: block.length }
 
   switch (numberOf(type) ?? -1) {
@@ -156,7 +156,7 @@ function decodeDagPb(block: Buffer): UnixfsNode {
     case TYPE.file: {
       const data = bytesOf(content)
       const lengths = sizes.flatMap((size) => (typeof size === 'number' ? size : packed(size)))
-      const bytes = lengths.reduce((sum, length) => sum + length, data.length)
+      const bytes = data.length + sumBy(lengths, (length) => length)
       if (lengths.length !== links.length || lengths.some((length) => length < 0) || !Number.isSafeInteger(bytes)) {
         throw new Error('it does not tell the size of each part')
       }
