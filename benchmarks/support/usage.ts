@@ -26,22 +26,15 @@ export interface CommandUsage {
   readonly lastNote: string
 }
 
-/**
- * Runs `pinset` with this peer, and drops its output.
- *
- * @param options.profiles - a directory for the CPU profile.
- */
+/** Runs `pinset` with this peer, and drops its output. */
 export async function runCommand(
   { program, directory }: Pick<SpawnedPeer, 'program' | 'directory'>,
   args: readonly string[],
-  { profiles, signal }: { readonly profiles?: string | undefined; readonly signal?: AbortSignal } = {},
 ): Promise<CommandUsage> {
   const beginMs = performance.now()
-  const profile = profiles === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${profiles}/command`]
   const preload = ['--import', new URL('watched-command.ts', import.meta.url).href]
-  const child = spawn(process.execPath, [...preload, ...profile, program, ...args, '--data', directory], {
+  const child = spawn(process.execPath, [...preload, program, ...args, '--data', directory], {
     stdio: ['ignore', 'ignore', 'pipe', 'pipe'],
-    signal,
   })
   const [notes, usage] = await Promise.all([
     text(child.stderr as Readable),

@@ -24,13 +24,7 @@ export {
 } from './keys.ts'
 export type { PrivateKey } from './keys.ts'
 export { DEFAULT_LIMITS, type TransportLimits } from './limits.ts'
-export {
-  parseAnyMultiaddr,
-  type ParsedMultiaddr,
-  parseMultiaddr,
-  parseNodeAddress,
-  parsePeerMultiaddr,
-} from './multiaddrs.ts'
+export { parseAnyMultiaddr, type ParsedMultiaddr, parseMultiaddr, parseNodeAddress } from './multiaddrs.ts'
 export { parseGroup } from './network/group.ts'
 export type { Mdns } from './network/local-discovery.ts'
 export { PROTOCOLS, type Route, type SocketProtocol } from './network/network.ts'

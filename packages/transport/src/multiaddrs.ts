@@ -70,13 +70,6 @@ export function parseAnyMultiaddr(text: string): MultiaddrText {
   return address
 }
 
-/** Like `parseMultiaddr`, but the address must contain a peer id. */
-export function parsePeerMultiaddr(text: string): ParsedMultiaddr & { readonly peerId: PeerId } {
-  const parsed = parseMultiaddr(text)
-  if (parsed.peerId === null) throw invalid(text, 'its /p2p/<peer id> part is missing, which says whom to expect there')
-  return { ...parsed, peerId: parsed.peerId }
-}
-
 /** Whether this is a TCP address of a private network. */
 export function isLocal(address: Multiaddr): boolean {
   return (

@@ -7,7 +7,6 @@ import {
   parseAnyMultiaddr,
   parseMultiaddr,
   parsePeerId,
-  parsePeerMultiaddr,
   parseSwarmKey,
   secretToSwarmKey,
   peerIdOf,
@@ -102,9 +101,5 @@ describe('multiaddrs', () => {
     for (const text of ['', 'abc', '/ip4/10.0.0.1/udp/4001/quic-v1', '/ip4/10.0.0.1/tcp/1/p2p/abc']) {
       expect(() => parseAnyMultiaddr(text)).toThrow(InvalidRequestError)
     }
-  })
-
-  it('parsePeerMultiaddr() wants the peer', () => {
-    expect(() => parsePeerMultiaddr('/ip4/10.0.0.1/tcp/9096')).toThrow(/\/p2p\/<peer id> part is missing/)
   })
 })

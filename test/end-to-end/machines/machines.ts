@@ -231,11 +231,6 @@ export class MachineCluster extends SpawnedCluster {
     nft(this.#machine(to).namespace, `add rule inet faults arriving ip saddr ${this.addressOf(from)} ${chance} drop`)
   }
 
-  /** Refuses connections to a TCP port of the machine, until `heal`. */
-  closePort(peer: SpawnedPeer, port: number): void {
-    nft(this.#machine(peer).namespace, `add rule inet faults arriving tcp dport ${port} reject with tcp reset`)
-  }
-
   /** Drops all packets between a machine and the other machines. Programs on the machine can still reach each other. */
   isolate(peer: SpawnedPeer): void {
     for (const other of this.#machines.keys()) {

@@ -14,15 +14,12 @@
 import { hasResponse, partitionByKey, type Responded, type Operation } from './history.ts'
 import { hashState, NOTHING_PINNED, placeOf, sameState, step, type PinState } from './model.ts'
 
-export interface SearchLimits {
+/** The limit for one CID. */
+const MAX_OPERATIONS = 2000
+
+interface SearchLimits {
   /**
-   * Operations of one CID.
-   *
-   * @default 2000
-   */
-  readonly maxOperations?: number
-  /**
-   * Of these, with an unknown outcome; 30 at most.
+   * Operations with an unknown outcome; 30 at most.
    *
    * @default 12
    */
@@ -49,16 +46,16 @@ export type Verdict =
   | { readonly kind: 'too-large'; readonly operations: number; readonly unknown: number }
 
 /** One verdict for each CID of the history. */
-export function checkHistory(operations: readonly Operation[], limits: SearchLimits = {}): Map<string, Verdict> {
-  return new Map(Array.from(partitionByKey(operations), ([key, of]) => [key, checkKey(of, limits)]))
+export function checkHistory(operations: readonly Operation[]): Map<string, Verdict> {
+  return new Map(Array.from(partitionByKey(operations), ([key, of]) => [key, checkKey(of)]))
 }
 
 /** @param operations - of one CID, as `partitionByKey` gives them. */
 export function checkKey(operations: readonly Operation[], limits: SearchLimits = {}): Verdict {
-  const { maxOperations = 2000, maxUnknown = 12, maxSteps = 1_000_000 } = limits
+  const { maxUnknown = 12, maxSteps = 1_000_000 } = limits
   const responded = operations.filter(hasResponse)
   const unknown = operations.filter(({ fate }) => fate.kind === 'unknown')
-  if (operations.length > maxOperations || unknown.length > Math.min(maxUnknown, 30)) {
+  if (operations.length > MAX_OPERATIONS || unknown.length > Math.min(maxUnknown, 30)) {
     return { kind: 'too-large', operations: operations.length, unknown: unknown.length }
   }
   return new Search(responded, unknown, maxSteps).run()

@@ -7,7 +7,7 @@
  * - Everything before this return has an order. The explanation shows one such order, and the places where the last
  *   response would have to fit.
  */
-import { checkKey, type SearchLimits } from './checker.ts'
+import { checkKey } from './checker.ts'
 import { describeResponse, describeCall, hasResponse, type Responded, type Operation } from './history.ts'
 import { describeState, expectedResponse, NOTHING_PINNED, placeOf, step, type PinState } from './model.ts'
 import { drawTimeline } from './timeline.ts'
@@ -15,10 +15,10 @@ import { drawTimeline } from './timeline.ts'
 /** Operations shown of the order, counted from its end. */
 const SHOWN = 12
 
-/** @param operations - of one CID, which `checkKey` found not linearizable with the same limits. */
-export function explain(operations: readonly Operation[], limits: SearchLimits = {}): string {
+/** @param operations - of one CID, which `checkKey` found not linearizable. */
+export function explain(operations: readonly Operation[]): string {
   const returns = operations.filter(hasResponse).sort((one, other) => one.fate.returnedAt - other.fate.returnedAt)
-  const { failing, order } = shortestFailure(operations, returns, limits)
+  const { failing, order } = shortestFailure(operations, returns)
   const misfit = returns[failing - 1]
   if (misfit === undefined) {
     return 'an order exists\n'
@@ -42,7 +42,6 @@ export function explain(operations: readonly Operation[], limits: SearchLimits =
 function shortestFailure(
   operations: readonly Operation[],
   returns: readonly Responded[],
-  limits: SearchLimits,
 ): { readonly failing: number; readonly order: readonly Operation[] } {
   let order: readonly Operation[] = []
   let passing = 0
@@ -51,7 +50,7 @@ function shortestFailure(
     // The whole first: it says whether anything fails at all.
     const middle = failing > returns.length ? returns.length : (passing + failing) >> 1
     const part = partOf(operations, returns.slice(0, middle))
-    const verdict = checkKey(part, { ...limits, maxUnknown: 30 })
+    const verdict = checkKey(part, { maxUnknown: 30 })
     if (verdict.kind === 'not-linearizable') {
       failing = middle
     } else {

@@ -1,10 +1,12 @@
 /** Shows the differences between two texts, line by line. */
 
+const CONTEXT_LINES = 3
+
 /** `-`: only expected. `+`: only seen. Lines far from any difference are left out. */
-export function diffLines(expected: string, seen: string, context = 3): string {
+export function diffLines(expected: string, seen: string): string {
   const marked = mark(toLines(expected), toLines(seen))
   const isNear = marked.map((_, at) =>
-    marked.slice(Math.max(0, at - context), at + context + 1).some((line) => !line.startsWith(' ')),
+    marked.slice(Math.max(0, at - CONTEXT_LINES), at + CONTEXT_LINES + 1).some((line) => !line.startsWith(' ')),
   )
   const shown: string[] = []
   for (const [at, line] of marked.entries()) {

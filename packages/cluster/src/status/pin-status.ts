@@ -97,12 +97,8 @@ export function listStatuses(
 }
 
 /** Like `listStatuses`, for the pins that peers store: it has the shards instead of their roots. */
-export function listStoredStatuses(
-  components: StatusComponents,
-  filter: StatusFilter,
-  members = components.consensus.peers().membership.members,
-): AsyncIterable<GlobalPinInfo> {
-  return new Listing(components, members, filter).storedInfos()
+export function listStoredStatuses(components: StatusComponents, filter: StatusFilter): AsyncIterable<GlobalPinInfo> {
+  return new Listing(components, components.consensus.peers().membership.members, filter).storedInfos()
 }
 
 class Listing {

@@ -24,7 +24,8 @@ export const { compare: compareNames } = new Intl.Collator('en', { numeric: true
 export const DAY_MS = 24 * 3_600_000
 
 /** `14:02`, `Monday 14:02` or `2 Dec 2026`, for the past and the future */
-export function timeText(timeMs: number, nowMs = Date.now()): string {
+export function timeText(timeMs: number): string {
+  const nowMs = Date.now()
   const isToday = new Date(timeMs).toDateString() === new Date(nowMs).toDateString()
   if (isToday) return clock.format(timeMs)
   return Math.abs(nowMs - timeMs) < 6 * DAY_MS

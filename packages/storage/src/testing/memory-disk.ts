@@ -50,7 +50,6 @@ interface MemoryDiskInit {
    */
   readonly location?: string
   readonly intercept?: DiskIntercept
-  readonly interceptRead?: DiskReadIntercept
 }
 
 interface Database {
@@ -80,7 +79,7 @@ export function readError(): Error {
 export class MemoryDisk {
   readonly location: string
   intercept: DiskIntercept | null
-  interceptRead: DiskReadIntercept | null
+  interceptRead: DiskReadIntercept | null = null
   /** The most entries in one chunk of a range. */
   mostPerChunk = Infinity
   /** The disk is full when it has this many bytes of keys and values. */
@@ -94,7 +93,6 @@ export class MemoryDisk {
   constructor(init: MemoryDiskInit = {}) {
     this.location = init.location ?? 'memory'
     this.intercept = init.intercept ?? null
-    this.interceptRead = init.interceptRead ?? null
   }
 
   /** How many writes and syncs have begun. */

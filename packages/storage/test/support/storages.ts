@@ -80,7 +80,8 @@ export async function openFresh(environment: KeyValueEnvironment, init = FOUNDIN
 }
 
 /** A peer with a new cluster, on a memory disk. */
-export async function memoryPeer(disk = new MemoryDisk()) {
+export async function memoryPeer() {
+  const disk = new MemoryDisk()
   const storage = await openFresh(disk.mount())
   return { disk, storage, write: persister(storage) }
 }
