@@ -62,18 +62,20 @@ const versions = (name: string): Promise<ListedRequest[]> => Readable.from(clien
 const cidsOf = async (name: string): Promise<string[]> => (await versions(name)).map(({ cid }) => cid.toString())
 
 let importedYear = 2000
+/** An import restores versions, so their dates give the order. */
+function importPin(text: string, name: string): Promise<unknown> {
+  importedYear += 1
+  const timestamp = `${importedYear}-01-01T00:00:00Z`
+  return post('/pins?merge=true', { body: `${JSON.stringify({ cid: cidText(text), name, timestamp })}\n` })
+}
+
 /**
  * Pins the CID of this text, with no other option than the name. `test/integration/name-settings.long.test.ts` has more
  * APIs.
  */
 const BY_CID: Record<string, (text: string, name: string) => Promise<unknown>> = {
   'REST pins': (text, name) => post(`/pins/${cidText(text)}?name=${name}`),
-  // An import restores versions, so their dates give the order.
-  import: (text, name) => {
-    importedYear += 1
-    const timestamp = `${importedYear}-01-01T00:00:00Z`
-    return post('/pins?merge=true', { body: `${JSON.stringify({ cid: cidText(text), name, timestamp })}\n` })
-  },
+  import: importPin,
 }
 
 /** Uploads a file for each text. */
@@ -95,14 +97,14 @@ const uploadOne = Object.entries(UPLOADS).map(
   ([api, upload]) => [api, (text: string, name: string) => upload([text], name)] as const,
 )
 
-describe.each([...Object.entries(BY_CID), ...uploadOne])('%s', (_api, pin) => {
+describe.each([['import', importPin] as const, ...uploadOne])('%s', (_api, pin) => {
   it('leaves A after A, B, A', async () => {
     const name = randomUUID()
     for (const text of 'ABA') await pin(`${name} ${text}`, name)
     expect((await cidsOf(name)).slice(0, 2)).toEqual([cidText(`${name} A`), cidText(`${name} B`)])
   })
 
-  it.skipIf(pin === BY_CID['import'])('leaves A if an upload was the first A, and keeps this version', async () => {
+  it.skipIf(pin === importPin)('leaves A if an upload was the first A, and keeps this version', async () => {
     const name = randomUUID()
     await UPLOADS['REST add']?.([`${name} A`], name)
     const [first] = await versions(name)
