@@ -10,8 +10,10 @@ import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
+import { createKey, keyToName, signRecord } from '../../packages/sharing/src/ipns/keys.ts'
 import { LeaderJobs } from '../../packages/sharing/src/leader-jobs.ts'
 import { type InProcessPeer, type PeerOptions, send, startPeer, until } from '../support/peers/index.ts'
+import { createCarelessFeature } from './careless-feature.ts'
 
 const RESUME = 'pinset cluster resume'
 const AT_DOMAIN = { headers: { host: 'site.test' } }
@@ -227,6 +229,69 @@ describe('a restored cluster', () => {
 
     expect((await peer.run(['state', 'import-blocks', old.directory])).stderr).not.toContain('not copied')
     expect(await peer.must(['cat', 'site/index.html'])).toBe('newer site')
+  })
+})
+
+describe('during a hold', () => {
+  it('a new feature that never names the hold signs, serves and deletes nothing', async () => {
+    using routing = await startRoutingServer()
+    await using old = await startPeer()
+    const privateKey = await createKey()
+    const ipnsName = await keyToName(privateKey)
+    const fields = { ipnsName, value: '/ipfs/bafkqaaa', sequence: '1', expiresMs: Date.now() + 3_600_000 }
+    const signer = { isOnHold: () => false, status: () => old.cluster.clusterStatus() }
+    const record = await signRecord(privateKey, fields, signer)
+
+    const onWork = vi.fn<() => void>()
+    const extraFeatures = [createCarelessFeature({ privateKey, ipnsName, record, onWork })]
+    await using peer = await restore(old, { settings: { 'ipfs.routing': [routing.url] }, extraFeatures })
+    const site = await addPage(peer, 'name=site&visibility=public', 'site')
+    const first = await addPage(peer, '', 'first')
+    const second = await addPage(peer, '', 'second')
+    const third = await addPage(peer, '', 'third')
+
+    const tryAll = async () => {
+      const website = (await peer.visit('/', { headers: { host: 'careless.test' } })).status
+      const openRoute = (await send(`${peer.urls.api}/careless`)).status
+      const writes = new Set<number>()
+      for (const path of ['sign', 'send', `remove/${first}`, `log/${second}`, `replace/${site}`]) {
+        writes.add((await peer.ask('root', `POST /careless/${path}`)).status)
+      }
+
+      const pinned = await Promise.all([first, second, third].map((cid) => isPinned(peer, cid)))
+      const isSent = routing.has(ipnsName, fields.value)
+      return { website, openRoute, writes: [...writes], pinned, isSent, rounds: onWork.mock.calls.length }
+    }
+
+    const nothing = {
+      website: 503,
+      openRoute: 423,
+      writes: [423],
+      pinned: [true, true, true],
+      isSent: false,
+      rounds: 0,
+    }
+    expect(await tryAll()).toEqual(nothing)
+
+    await peer.admin.resume()
+    const all = { website: 200, openRoute: 204, writes: [204], pinned: [false, false, false], isSent: true, rounds: 1 }
+    expect(await tryAll()).toEqual(all)
+  })
+
+  it('an administrator can still end sites and follows', async () => {
+    await using list = createServer((_request, response) => response.end('bafkqaaly\n'))
+    await once(list.listen(0, '127.0.0.1'), 'listening')
+    await using old = await startPeer()
+    await addPage(old, 'name=site', 'site')
+    await old.admin.publish('site', { domain: 'site.test' })
+    const { ipnsName } = (await old.admin.addPublication({ name: 'site' })).publication
+    await old.admin.addFollow({ name: 'list', source: `http://127.0.0.1:${(list.address() as AddressInfo).port}/pins` })
+    await until(() => isPinned(old, 'bafkqaaly'))
+
+    await using peer = await restore(old)
+    const paths = ['/domains/site.test', `/publications/${ipnsName}?delete-key=true`, '/follows/list?remove-pins=true']
+    for (const path of paths) expect((await peer.ask('root', `DELETE ${path}`)).status, path).toBeLessThan(300)
+    expect(await isPinned(peer, 'bafkqaaly')).toBe(false)
   })
 })
 

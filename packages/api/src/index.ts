@@ -12,7 +12,7 @@ export type { Api, ApiComponents } from './server/api.ts'
 export { ApiListenError } from './server/listen-error.ts'
 
 // For features.
-export { done as doneResponse, type Handlers, json as jsonResponse, lines as linesResponse } from './endpoint.ts'
-export { createRoutes, type FeatureRoutes } from './feature-routes.ts'
+export { done as doneResponse, json as jsonResponse, lines as linesResponse } from './endpoint.ts'
+export { createRoutes, type FeatureHandlers, type FeatureRoutes } from './feature-routes.ts'
 export type { NamedContent, PublicRouting, Website } from './public-gateway/ports.ts'
 export { selectedOwner } from './rest/requests.ts'

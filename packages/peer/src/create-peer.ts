@@ -165,14 +165,15 @@ interface ClusterParts extends Pick<Peer, 'cluster' | 'features' | 'gateway' | '
 
 async function createClusterParts(
   { core, tunnels, bulk, content, environment, reports, allocator, removal, counters }: ClusterComponents,
-  { directory, config, identity: { peerId }, logger, bootstrap }: PeerOptions,
+  { directory, config, identity: { peerId }, logger, bootstrap, extraFeatures }: PeerOptions,
   owned: Owned,
 ): Promise<ClusterParts> {
   const { transport, consensus, pinLog, rpc } = core
   const { ipfs, poolContent, watch, ipfsConnections, siblings, tracker, privateContent, publicContent } = content
   const self = { peerId, name: config.name, tags: config.tags, version: VERSION, gateway: {} }
 
-  const users = new ClusterUsers(consensus, await localToken(directory), await consensus.unapplied(), removal)
+  const unapplied = await consensus.unapplied()
+  const users = new ClusterUsers(consensus, await localToken(directory), unapplied, removal)
   const invitations = createInvitations(consensus, () => transport.listenAddresses())
   const secret = new ClusterSecret({ consensus, directory, logger }, bootstrap)
 
@@ -238,18 +239,10 @@ async function createClusterParts(
     },
     self,
   )
-  const features: Features = new Features({
-    peerId,
-    consensus,
-    cluster,
-    rpc,
-    ipfs,
-    tracker,
-    reports,
-    privateContent,
-    gate,
-    logger,
-  })
+  const features: Features = new Features(
+    { peerId, consensus, unapplied, cluster, rpc, ipfs, tracker, reports, privateContent, gate, logger },
+    extraFeatures,
+  )
 
   // The cluster responds to other members with data of the tracker, so it starts after the tracker and stops before it.
   const parts = [

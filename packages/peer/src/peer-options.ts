@@ -2,6 +2,7 @@ import type { Config } from '@pinset/config'
 import type { Admit } from '@pinset/consensus'
 import type { Logger } from '@pinset/interface'
 import type { Bootstrap } from '@pinset/replica/internal'
+import type { Feature } from '@pinset/sharing'
 
 import type { DataDirectory } from './repo/data-directory.ts'
 import type { Identity } from './repo/keys.ts'
@@ -14,6 +15,8 @@ export interface PeerOptions {
   readonly identity: Identity
   readonly logger: Logger
   readonly createIpfsNode: CreateIpfsNode
+  /** For tests: features besides the built-in ones. */
+  readonly extraFeatures?: readonly Pick<Feature, 'create'>[] | undefined
   readonly bootstrap?: Bootstrap | undefined
   readonly admit?: Admit | undefined
 }

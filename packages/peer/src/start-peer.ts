@@ -120,9 +120,9 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
   )
 }
 
-/** As `startPeer`, but the caller decides where the built-in IPFS node runs. */
+/** As `startPeer`, but the caller decides where the built-in IPFS node runs, and may add features. */
 export async function startPeerWith(
-  { createIpfsNode }: Pick<PeerOptions, 'createIpfsNode'>,
+  { createIpfsNode, extraFeatures }: Pick<PeerOptions, 'createIpfsNode' | 'extraFeatures'>,
   options: StartPeerOptions,
 ): Promise<RunningPeer> {
   const directory = dataDirectory(options.directory)
@@ -150,6 +150,7 @@ export async function startPeerWith(
       identity,
       logger,
       createIpfsNode,
+      extraFeatures,
       admit,
       bootstrap,
       onWaiting,

@@ -150,7 +150,7 @@ describe('the routes of the features', () => {
       state: fail,
       logChange: fail,
     }
-    const { routes } = new Features({ consensus, tracker: {}, logger: silentLogger } as never)
+    const { routes } = new Features({ consensus, cluster: {}, tracker: {}, logger: silentLogger } as never)
     const api = createApi({ cluster: peer.cluster, featureRoutes: routes, logger: silentLogger }, { port: 0 })
     onTestFinished(() => api.stop())
     const { url } = await api.start()

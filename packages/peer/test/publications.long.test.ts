@@ -39,7 +39,8 @@ describe.skipIf(!hasKubo)('publications, with Kubos', { timeout: 120_000 }, () =
     await reader.run('key', 'export', label, '-o', file)
     const privateKey = await readFile(file, 'base64')
     const old = { value: '/ipfs/bafkqaalb', sequence: String(2n ** 60n), expiresMs: Date.now() + 3_600_000 }
-    await writeFile(file, await signRecord(privateKey, { ...old, ipnsName: '' }, { clusterId: null, epoch: 1 }))
+    const otherCluster = { isOnHold: () => false, status: () => ({ clusterId: null, epoch: 1 }) }
+    await writeFile(file, await signRecord(privateKey, { ...old, ipnsName: '' }, otherCluster))
     await reader.run('name', 'put', name, file)
     const resolve = (): Promise<string> => reader.call(`name/resolve?arg=${name}&nocache=true`)
 

@@ -3,4 +3,5 @@
  *
  * @module `@pinset/sharing`
  */
+export type { Feature } from './feature.ts'
 export { FEATURE_EXTENSIONS, Features } from './features.ts'

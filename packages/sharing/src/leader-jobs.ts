@@ -1,23 +1,15 @@
 /**
- * The leader runs a worker for each row of a table, so a slow server delays no other job. No job runs while the
- * cluster is on hold.
+ * The leader runs a worker for each row of a table, so a slow server delays no other job.
  *
  * The results are not in the log. The other members copy them from the leader, so they outlast a change of the leader.
  */
-import type { ExtensionHost } from '@pinset/consensus/internal'
-import {
-  type Consensus,
-  type Logger,
-  NO_PROBLEM,
-  type PeerId,
-  type Rpc,
-  type RpcMethod,
-  type Startable,
-} from '@pinset/interface'
+import { type Logger, NO_PROBLEM, type PeerId, type Rpc, type RpcMethod, type Startable } from '@pinset/interface'
 import { field } from '@pinset/protocol'
 import type { Table } from '@pinset/replica'
 import { Worker } from '@pinset/resources'
 import * as z from 'zod'
+
+import type { FeatureConsensus } from './feature.ts'
 
 export const MAX_PROBLEM_CHARACTERS = 500
 const MAX_RESULTS = 512
@@ -40,7 +32,7 @@ type Result = z.output<typeof result>
 type Rows = ReadonlyMap<string, { readonly revision: number }>
 
 export interface LeaderJobsComponents {
-  readonly consensus: Consensus & ExtensionHost
+  readonly consensus: Pick<FeatureConsensus, 'all' | 'events' | 'leader' | 'status' | 'waitForSync'>
   readonly rpc: Rpc
   readonly logger: Logger
 }
@@ -120,7 +112,7 @@ export class LeaderJobs implements Startable {
 
     this.#rows = consensus.all(table)
     const leader = consensus.leader()
-    await this.#setJobs(leader === self && !consensus.isOnHold() ? this.#rows : new Map())
+    await this.#setJobs(leader === self ? this.#rows : new Map())
 
     for (const name of this.#results.keys()) {
       if (!this.#rows.has(name)) this.#results.delete(name)

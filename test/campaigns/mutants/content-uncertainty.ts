@@ -25,11 +25,27 @@ export const uncertaintyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-power-cut-serves-a-private-site',
-    file: 'packages/sharing/src/domains/domains.ts',
+    file: 'packages/sharing/src/grants.ts',
     find: 'if (mayBeTakenDown)',
     replace: 'if (false)',
     harm: 'A peer that starts alone serves a site that was made private.',
     test: { file: wanted, name: 'accepts no token' },
+  },
+  {
+    id: 'content-power-cut-grants-by-a-removed-row',
+    file: 'packages/sharing/src/grants.ts',
+    find: '!isRevocable(key)',
+    replace: "key !== ''",
+    harm: 'A peer that starts alone serves a domain that was removed.',
+    test: { file: 'packages/sharing/src/guards.test.ts', name: 'may revoke it' },
+  },
+  {
+    id: 'content-power-cut-lists-a-removed-row',
+    file: 'packages/sharing/src/grants.ts',
+    find: 'granted.has(key)',
+    replace: 'granted.has(key) || true',
+    harm: 'A feature that reads pages grants access by a removed row.',
+    test: { file: 'packages/sharing/src/guards.test.ts', name: 'may revoke it' },
   },
   {
     id: 'content-power-cut-accepts-a-removed-user',

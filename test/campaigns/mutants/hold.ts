@@ -4,6 +4,8 @@ import type { Mutant } from './mutant.ts'
 const file = 'test/integration/hold.long.test.ts'
 const restored = { file, name: 'a restored cluster' }
 const eachEpoch = { file, name: 'covers a peer that joins' }
+const newFeature = { file, name: 'a new feature that never names the hold' }
+const guardedPorts = 'packages/sharing/src/guarded-ports.ts'
 
 export const holdMutants: readonly Mutant[] = [
   {
@@ -56,11 +58,59 @@ export const holdMutants: readonly Mutant[] = [
   },
   {
     id: 'content-hold-runs-jobs',
-    file: 'packages/sharing/src/leader-jobs.ts',
-    find: ' && !consensus.isOnHold()',
+    file: guardedPorts,
+    find: '!consensus.isOnHold() && ',
     replace: '',
-    harm: 'A follow that has ended after the backup removes pins.',
-    test: restored,
+    harm: 'A follow that has ended after the backup polls its source.',
+    test: newFeature,
+  },
+  {
+    id: 'content-hold-runs-jobs-on-a-new-peer',
+    file: guardedPorts,
+    find: ' && consensus.status().appliedIndex > 0',
+    replace: '',
+    harm: 'A peer that joins during the hold runs the workers of features.',
+    test: { file: 'packages/sharing/src/guards.test.ts', name: 'a new peer knows' },
+  },
+  {
+    id: 'content-hold-lets-a-feature-write',
+    file: guardedPorts,
+    find: 'checkNotOnHold(hold)\n    return await',
+    replace: 'return await',
+    harm: 'A feature removes pins, or sends an old record.',
+    test: newFeature,
+  },
+  {
+    id: 'content-hold-lets-a-feature-replace-pins',
+    file: guardedPorts,
+    find: 'checkNotOnHold(hold)\n    yield*',
+    replace: 'yield*',
+    harm: 'A feature replaces the pinset with a list.',
+    test: newFeature,
+  },
+  {
+    id: 'content-hold-lets-a-feature-sign',
+    file: 'packages/sharing/src/ipns/keys.ts',
+    find: 'checkNotOnHold(consensus)',
+    replace: '',
+    harm: 'A feature signs a record for outdated content.',
+    test: newFeature,
+  },
+  {
+    id: 'content-hold-serves-an-open-route',
+    file: 'packages/api/src/feature-routes.ts',
+    find: 'checkNotOnHold(call.cluster)',
+    replace: '',
+    harm: 'A route of a feature serves outsiders from an outdated state.',
+    test: newFeature,
+  },
+  {
+    id: 'content-hold-refuses-the-administrator',
+    file: guardedPorts,
+    find: "scope === 'admin' ?",
+    replace: "scope === 'read' ?",
+    harm: 'Nobody can end a site that the backup has brought back.',
+    test: { file, name: 'can still end sites' },
   },
   {
     id: 'content-hold-expires-pins',

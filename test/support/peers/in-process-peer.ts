@@ -9,6 +9,7 @@ import {
 } from '@pinset/config'
 import type { Cluster, Logger, PeerId } from '@pinset/interface'
 import * as peerModule from '@pinset/peer'
+import type { Feature } from '@pinset/sharing'
 import { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
@@ -38,15 +39,17 @@ export class InProcessPeer implements AsyncDisposable {
   readonly urls = {} as Record<ApiName | 'gateway', string>
   readonly #home: string
   readonly #logger: Logger
+  readonly #extraFeatures: readonly Feature[]
   #peer: RunningPeer | undefined
   #node: InProcessNode | undefined
   #isReadOnly = false
 
   /** @param home - a temporary directory, which `stop` deletes. */
-  constructor(home: string, logger: Logger) {
+  constructor(home: string, logger: Logger, extraFeatures: readonly Feature[] = []) {
     this.directory = join(home, 'peer')
     this.#home = home
     this.#logger = logger
+    this.#extraFeatures = extraFeatures
   }
 
   get peerId(): PeerId {
@@ -186,6 +189,7 @@ export class InProcessPeer implements AsyncDisposable {
           this.#node = new InProcessNode(components, settings, () => this.#isReadOnly)
           return this.#node
         },
+        extraFeatures: this.#extraFeatures,
       },
       { directory: this.directory, logger: this.#logger },
     )

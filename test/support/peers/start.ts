@@ -1,6 +1,7 @@
 /** Creates peers and clusters. They use only loopback. */
 import { type Logger, type NewUser, type PeerId, silentLogger } from '@pinset/interface'
 import { type InitMode, initPeer } from '@pinset/peer'
+import type { Feature } from '@pinset/sharing'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -46,6 +47,8 @@ export interface PeerOptions {
   readonly name?: string
   readonly settings?: Settings
   readonly logger?: Logger
+  /** Features besides the built-in ones. They cannot have an extension. */
+  readonly extraFeatures?: readonly Feature[]
   /** A member of the cluster to join. Without it, the peer creates a new cluster. */
   readonly joins?: InProcessPeer
   /** The new cluster gets the state of this backup. It has the old users, so pass their `tokens` too. */
@@ -67,7 +70,7 @@ export interface InProcessCluster extends AsyncDisposable {
 /** Starts a peer with all its APIs, and with a user for each scope. */
 export async function startPeer(options: PeerOptions = {}): Promise<InProcessPeer> {
   const { logger = silentLogger, joins, tokens = joins?.tokens } = options
-  const peer = new InProcessPeer(await mkdtemp(join(tmpdir(), 'pinset-')), logger)
+  const peer = new InProcessPeer(await mkdtemp(join(tmpdir(), 'pinset-')), logger, options.extraFeatures)
 
   try {
     await createDirectory(peer, options)

@@ -12,7 +12,7 @@ export interface Website {
   readonly name: string
   /**
    * Returns the root that is served now, or undefined if there is none. The gateway serves the result even before the
-   * peer has caught up, so this function must ask `Consensus.unapplied`.
+   * peer has caught up, so this function throws if an unapplied log entry may take the website down.
    */
   resolve(options: AbortOptions): Promise<{ readonly cid: CID } | undefined>
 }

@@ -344,8 +344,8 @@ export interface Consensus extends Replication {
    */
   logQuota(owner: string, quota: QuotaChange, options?: AbortOptions): Promise<Written>
   /**
-   * True after a restore or a recovery, until somebody resumes the cluster. Its state may lack changes, so it must sign
-   * nothing, serve no outsider, and delete nothing by itself. Reads only memory.
+   * True after a restore or a recovery, until somebody resumes the cluster. Its state may lack changes, so it signs
+   * nothing, serves no outsider, and deletes nothing by itself. Reads only memory.
    */
   isOnHold(): boolean
   /**

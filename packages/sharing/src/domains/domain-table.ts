@@ -1,12 +1,13 @@
 /** The domains under which names are published. */
-import { type Extension, refused } from '@pinset/consensus/internal'
+import { refused } from '@pinset/consensus/internal'
 import { type Domain, MAX_DOMAIN_BYTES } from '@pinset/endpoints'
 import { type ChangeOutcome, PIN_LIMITS, USER_LIMITS } from '@pinset/interface'
 import { createCodec, field, type ValueOf } from '@pinset/protocol'
-import type { ApplyContext, Table } from '@pinset/replica'
+import type { ApplyContext } from '@pinset/replica'
 import * as z from 'zod'
 
 import { pinset as pb } from '../../generated/messages.js'
+import type { GrantingExtension, GrantTable } from '../feature.ts'
 
 /** Each peer keeps all domains in memory. */
 export const DOMAIN_LIMITS = Object.freeze({ maxDomains: 10_000 })
@@ -25,13 +26,14 @@ const domainChange = field.oneof({
 })
 export type DomainChange = ValueOf<typeof domainChange>
 
-/** By host name. In memory, so that visitors do not wait for the disk. Synced, so that no crash undoes a removal. */
-export const DOMAINS: Table<Domain> = { name: 'domain', inMemory: true, sync: true, ...domainRow }
+/** By host name. In memory, so that visitors do not wait for the disk. */
+export const DOMAINS: GrantTable<Domain> = { name: 'domain', inMemory: true, sync: true, ...domainRow }
 
-export const DOMAIN_EXTENSION: Extension<DomainChange> = {
+export const DOMAIN_EXTENSION: GrantingExtension<DomainChange> = {
   name: 'domain',
   tables: [DOMAINS],
   namedTables: [DOMAINS],
+  grants: [DOMAINS],
   codec: createCodec('domain change', pb.DomainChange, domainChange),
   apply: changeDomain,
   restricts: (change) => (change.kind === 'publish' ? change.domain.domain : change.domain),

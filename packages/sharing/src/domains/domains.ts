@@ -1,5 +1,4 @@
 /** Publishes names under domains. The reads need no quorum. The writes throw the same errors as `PinLog.logPin`. */
-import type { Website } from '@pinset/api'
 import {
   type Domain,
   domainInUseText,
@@ -7,22 +6,21 @@ import {
   type DomainStatus,
   hostToDomain,
   parseDomain,
-  type ServedVersion,
 } from '@pinset/endpoints'
 import {
   type AbortOptions,
   InvalidRequestError,
-  NoLeaderError,
   NotFoundError,
   RefusedError,
   UNNAMED,
   type WriteOptions,
 } from '@pinset/interface'
-import { checkNotOnHold, countText } from '@pinset/model'
-import { ANY_DENY_RULE, readDenylist } from '@pinset/privacy'
+import { countText } from '@pinset/model'
+import { readDenylist } from '@pinset/privacy'
 import { raceSignal } from 'race-signal'
 
-import type { PeerParts } from '../feature.ts'
+import type { FeatureCaller, FeatureWebsite, PeerParts } from '../feature.ts'
+import { notUpToDate } from '../grants.ts'
 import { checkPublishable, makePublic } from '../versions/make-public.ts'
 import { DENIED } from '../versions/name-problems.ts'
 import { DOMAIN_EXTENSION, DOMAIN_LIMITS, DOMAINS } from './domain-table.ts'
@@ -46,7 +44,7 @@ export class Domains {
     { owner, name }: { readonly owner: string | undefined; readonly name: string | undefined },
     options: AbortOptions,
   ): AsyncGenerator<DomainStatus> {
-    const all = [...this.#peer.consensus.all(DOMAINS).values()].sort((a, b) => (a.domain < b.domain ? -1 : 1))
+    const all = [...this.#peer.consensus.allApplied(DOMAINS).values()].sort((a, b) => (a.domain < b.domain ? -1 : 1))
     for (const each of all) {
       const isSelected = (owner ?? each.owner) === each.owner && (name ?? each.name) === each.name
       if (!isSelected) continue
@@ -59,12 +57,12 @@ export class Domains {
   /**
    * Returns the website of a host name, or undefined if it is not published.
    *
-   * @param host - the header `Host` of a request. Case, a port and a dot at the end are ignored.
+   * @param header - the header `Host` of a request. Case, a port and a dot at the end are ignored.
    */
-  findWebsite(host: string): Website | undefined {
-    const name = hostToDomain(host)
-    if (!this.#peer.consensus.all(DOMAINS).has(name)) return undefined
-    return { name, resolve: (options) => this.#resolve(name, options) }
+  findWebsite(header: string): FeatureWebsite | undefined {
+    const host = hostToDomain(header)
+    if (!this.#peer.consensus.allApplied(DOMAINS).has(host)) return undefined
+    return { host, findName: () => this.#findName(host) }
   }
 
   /**
@@ -83,8 +81,6 @@ export class Domains {
     options: Pick<WriteOptions, 'actor' | 'signal'>,
   ): Promise<DomainResult> {
     const { consensus } = this.#peer
-    checkNotOnHold(consensus)
-
     const domain = { domain: parseDomain(given.domain), owner, name }
     if (name === UNNAMED) throw new InvalidRequestError('only a name can be published; give the option name')
     await checkPublishable(this.#peer, { owner, name, allowSecrets }, options)
@@ -109,8 +105,9 @@ export class Domains {
    *
    * @throws {NotFoundError} when the domain is not published.
    */
-  async unpublish(text: string, options: AbortOptions): Promise<DomainResult> {
-    const { consensus } = this.#peer
+  async unpublish(text: string, call: FeatureCaller): Promise<DomainResult> {
+    const consensus = this.#peer.despiteHold(call)
+    const options = { signal: call.signal }
     const host = parseDomain(text)
 
     await consensus.waitForSync(options)
@@ -123,27 +120,12 @@ export class Domains {
     return { domain, revision: written.revision }
   }
 
-  /**
-   * Returns the version that this peer serves, if any. After its start, the peer first waits up to five seconds to
-   * catch up. Deny rules are not checked here, because the gateway checks them for each path.
-   *
-   * @throws {NoLeaderError} when an entry that this peer has not applied yet may take the website down.
-   */
-  async #resolve(host: string, options: AbortOptions): Promise<ServedVersion | undefined> {
-    const { consensus, served } = this.#peer
-    await served.started
+  /** @throws {NoLeaderError} when an unapplied entry may remove the domain. A load balancer then asks another peer. */
+  #findName(host: string): Domain | undefined {
+    const { consensus } = this.#peer
     const domain = consensus.all(DOMAINS).get(host)
-    const version = domain && (await raceSignal(served.choose(domain), options.signal)).served
-    if (!domain || !version) return undefined
-
-    const unapplied = await consensus.unapplied()
-    const mayBeTakenDown =
-      unapplied.mayChange(ANY_DENY_RULE) ||
-      unapplied.mayChange({ kind: 'extension', name: DOMAIN_EXTENSION.name, key: host }) ||
-      unapplied.mayChange({ kind: 'name', owner: domain.owner, name: domain.name }) ||
-      unapplied.mayChange({ kind: 'pin', cid: version.cid })
-    if (mayBeTakenDown) throw new NoLeaderError('this peer is not up to date; use another peer')
-    return version
+    if (domain === undefined && consensus.allApplied(DOMAINS).has(host)) throw notUpToDate()
+    return domain
   }
 
   async #describe(domain: Domain, { signal }: AbortOptions = {}): Promise<DomainStatus> {

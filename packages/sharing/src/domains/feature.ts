@@ -1,5 +1,5 @@
 /** The public gateway of every peer serves a name under a host name of its own. */
-import { createRoutes, type Handlers, jsonResponse, linesResponse, selectedOwner } from '@pinset/api'
+import { createRoutes, type FeatureHandlers, jsonResponse, linesResponse, selectedOwner } from '@pinset/api'
 import { type Domain, DOMAIN_ROUTES } from '@pinset/endpoints'
 import { type FeatureProblem, UNNAMED } from '@pinset/interface'
 
@@ -12,12 +12,12 @@ export const DOMAIN_FEATURE: Feature = {
   extension: DOMAIN_EXTENSION,
   create(peer) {
     const domains = new Domains(peer)
-    const listDomains = (): readonly Domain[] => [...peer.consensus.all(DOMAINS).values()]
+    const listDomains = (): readonly Domain[] => [...peer.consensus.allApplied(DOMAINS).values()]
     const problems = new NameProblems(peer, listDomains)
 
     return {
       routes: createRoutes(DOMAIN_ROUTES, createHandlers(domains), { openToOwners: ['domains'] }),
-      workers: [problems.worker],
+      monitors: [problems.worker],
       problems: () => listDomains().flatMap((domain) => listProblems(domain, problems.find(domain))),
       findWebsite: (host) => domains.findWebsite(host),
       findName: (root) => peer.consensus.all(DOMAINS).get(root),
@@ -33,7 +33,7 @@ function listProblems({ domain, name }: Domain, problem: string | undefined): re
   return [{ feature: 'domain', subject: domain, title: `Domain ${domain}`, lastSuccessMs: null, reason, message }]
 }
 
-function createHandlers(domains: Domains): Handlers<typeof DOMAIN_ROUTES> {
+function createHandlers(domains: Domains): FeatureHandlers<typeof DOMAIN_ROUTES> {
   return {
     domains(call) {
       const { query, signal } = call
@@ -46,8 +46,8 @@ function createHandlers(domains: Domains): Handlers<typeof DOMAIN_ROUTES> {
       return jsonResponse(published.domain, published)
     },
 
-    async unpublish({ params, signal }) {
-      const removed = await domains.unpublish(params.domain, { signal })
+    async unpublish(call) {
+      const removed = await domains.unpublish(call.params.domain, call)
       return jsonResponse(removed.domain, removed)
     },
   }

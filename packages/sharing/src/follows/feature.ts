@@ -1,5 +1,5 @@
 /** The cluster keeps a copy of a name or a list that somebody else changes. */
-import { createRoutes, doneResponse, type Handlers, linesResponse } from '@pinset/api'
+import { createRoutes, doneResponse, type FeatureHandlers, linesResponse } from '@pinset/api'
 import { FOLLOW_ROUTES, type FollowStatus } from '@pinset/endpoints'
 import { type FeatureProblem, NO_PROBLEM } from '@pinset/interface'
 import { Readable } from 'node:stream'
@@ -23,12 +23,11 @@ export const FOLLOW_FEATURE: Feature = {
   },
 }
 
-function createHandlers(follows: Follows): Handlers<typeof FOLLOW_ROUTES> {
+function createHandlers(follows: Follows): FeatureHandlers<typeof FOLLOW_ROUTES> {
   return {
     follows: () => linesResponse(Readable.from(follows.list())),
     addFollow: async ({ body, signal }) => doneResponse(await follows.add(body, { signal })),
-    rmFollow: async ({ params, query, signal }) =>
-      doneResponse(await follows.remove(params.name, { ...query, signal })),
+    rmFollow: async (call) => doneResponse(await follows.remove(call.params.name, call.query, call)),
   }
 }
 

@@ -27,7 +27,7 @@ import { declareCall } from '@pinset/protocol'
 import { hideSecrets, openSource, parseGateway } from '@pinset/sources'
 import * as z from 'zod'
 
-import type { KnownRecord, PeerParts } from '../feature.ts'
+import type { FeatureCaller, KnownRecord, PeerParts } from '../feature.ts'
 import { jobResults, LeaderJobs, MAX_PROBLEM_CHARACTERS } from '../leader-jobs.ts'
 import { parseListPath } from '../public-list/list-paths.ts'
 import { FOLLOW_EXTENSION, FOLLOW_LIMITS, FOLLOWS, PROOFS, type StoredFollow, UNLISTED } from './follow-table.ts'
@@ -156,6 +156,7 @@ export class Follows implements Startable {
     const { consensus } = this.#peer
     const { name, source, replace = false } = given
     checkFollow(given)
+    // The write would fail too, but only after the source was read.
     checkNotOnHold(consensus)
 
     const newest = await findNewest(consensus, { owner: followOwner(given), name }, signal)
@@ -194,14 +195,19 @@ export class Follows implements Startable {
    * @throws {InvalidRequestError} when the name is malformed.
    * @throws {NotFoundError} when there is no such follow, and no pin to remove.
    */
-  async remove(name: string, options: AbortOptions & { readonly removePins?: boolean | undefined }): Promise<Written> {
+  async remove(
+    name: string,
+    options: { readonly removePins?: boolean | undefined },
+    call: FeatureCaller,
+  ): Promise<Written> {
     checkName(name)
 
-    const { consensus } = this.#peer
-    const written = await consensus.logChange(FOLLOW_EXTENSION, { kind: 'remove', name }, options)
+    const { signal } = call
+    const consensus = this.#peer.despiteHold(call)
+    const written = await consensus.logChange(FOLLOW_EXTENSION, { kind: 'remove', name }, { signal })
 
     // Clean up even if the follow is gone, so that a repeated call completes an interrupted removal.
-    const scope = { peer: this.#peer, follow: { name }, signal: options.signal }
+    const scope = { peer: { consensus }, follow: { name }, signal }
     await forgetPolls(scope)
     const revision = options.removePins ? await removePins(scope) : undefined
     if (revision !== undefined) return { revision }

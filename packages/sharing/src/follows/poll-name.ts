@@ -95,7 +95,7 @@ async function copyVersion(poll: Poll, cid: CID, getBlock: GetBlock, { isNew }: 
 
 /** Returns the newest committed version of a name, or undefined if it has none. Needs a quorum. */
 export async function findNewest(
-  consensus: Consensus,
+  consensus: Pick<Consensus, 'state'>,
   name: OwnedName,
   signal: AbortSignal,
 ): Promise<ListedRequest | undefined> {

@@ -26,12 +26,13 @@ export const HOLD_FEATURE: Feature = {
 
     return {
       routes: createRoutes(HOLD_ROUTES, {
-        async resume({ signal }) {
+        async resume(call) {
           const { clusterId, epoch } = consensus.status()
-          return doneResponse(await consensus.logChange(HOLD_EXTENSION, { clusterId, epoch }, { signal }))
+          const options = { signal: call.signal }
+          return doneResponse(await peer.despiteHold(call).logChange(HOLD_EXTENSION, { clusterId, epoch }, options))
         },
       }),
-      workers: [createReminder(peer)],
+      monitors: [createReminder(peer)],
       // Before its first snapshot, a new peer cannot know that the hold has ended.
       problems: () => (consensus.isOnHold() && consensus.status().appliedIndex > 0 ? [PROBLEM] : []),
     }

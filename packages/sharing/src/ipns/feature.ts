@@ -1,5 +1,5 @@
 /** The cluster signs IPNS records for a name, or for its public list. */
-import { createRoutes, doneResponse, type Handlers, jsonResponse, linesResponse } from '@pinset/api'
+import { createRoutes, doneResponse, type FeatureHandlers, jsonResponse, linesResponse } from '@pinset/api'
 import { PUBLICATION_ROUTES, type PublicationStatus, publicationText } from '@pinset/endpoints'
 import { type FeatureProblem, NO_PROBLEM } from '@pinset/interface'
 import { Readable } from 'node:stream'
@@ -16,7 +16,7 @@ export const IPNS_FEATURE: Feature = {
   create(peer) {
     const { cluster, consensus, ipfs, logger, peerId, rpc, served } = peer
     const hasList = (): boolean => [...consensus.all(PUBLICATIONS).values()].some(({ isList }) => isList)
-    const list = new ListBuilder(peer, () => hasList() && !consensus.isOnHold())
+    const list = new ListBuilder(peer, hasList)
     const names = new NameProblems(peer, () =>
       [...consensus.all(PUBLICATIONS).values()].filter(({ isList }) => !isList),
     )
@@ -25,7 +25,8 @@ export const IPNS_FEATURE: Feature = {
 
     return {
       routes: createRoutes(PUBLICATION_ROUTES, createHandlers(publications)),
-      workers: [list, publisher, names.worker],
+      workers: [list, publisher],
+      monitors: [names.worker],
       problems: () => publications.list().flatMap(listProblems),
       findName: (root) => consensus.all(PUBLICATIONS).get(root),
       findRecords: (ipnsName) => publications.findRecords(ipnsName),
@@ -33,7 +34,7 @@ export const IPNS_FEATURE: Feature = {
   },
 }
 
-function createHandlers(publications: Publications): Handlers<typeof PUBLICATION_ROUTES> {
+function createHandlers(publications: Publications): FeatureHandlers<typeof PUBLICATION_ROUTES> {
   return {
     publications: () => linesResponse(Readable.from(publications.list())),
 
@@ -47,8 +48,8 @@ function createHandlers(publications: Publications): Handlers<typeof PUBLICATION
       return jsonResponse({ privateKey })
     },
 
-    async rmPublication({ params, query, signal }) {
-      return doneResponse(await publications.remove(params.name, { deleteKey: query.deleteKey, signal }))
+    async rmPublication(call) {
+      return doneResponse(await publications.remove(call.params.name, call.query, call))
     },
   }
 }

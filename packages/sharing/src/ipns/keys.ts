@@ -1,7 +1,7 @@
 /** The private keys of IPNS names. Each is the file of `ipfs key export`, in base64. */
 import { dagCbor } from '@pinset/dag'
 import { type ClusterStatus, InvalidRequestError, type NameRecord } from '@pinset/interface'
-import { attempt, encodeMultibase } from '@pinset/model'
+import { attempt, checkNotOnHold, encodeMultibase } from '@pinset/model'
 import { hash } from 'node:crypto'
 
 import { PUBLICATION_LIMITS, type StoredPublication } from './publication-table.ts'
@@ -39,12 +39,19 @@ export async function keyToName(privateKey: string): Promise<string> {
   return encodeMultibase(key.publicKey.toCID().bytes, 'base36')
 }
 
-/** Returns the bytes of a record that old and new resolvers accept. */
+/**
+ * Returns the bytes of a record that old and new resolvers accept.
+ *
+ * @throws {OnHoldError} when the cluster is on hold.
+ */
 export async function signRecord(
   privateKey: string,
   { ipnsName, value, sequence, expiresMs }: Pick<StoredPublication, 'ipnsName' | 'value' | 'sequence' | 'expiresMs'>,
-  { clusterId, epoch }: Pick<ClusterStatus, 'clusterId' | 'epoch'>,
+  consensus: { isOnHold(): boolean; status(): Pick<ClusterStatus, 'clusterId' | 'epoch'> },
 ): Promise<Uint8Array> {
+  checkNotOnHold(consensus)
+
+  const { clusterId, epoch } = consensus.status()
   const [{ privateKeyFromProtobuf }, ipns] = await Promise.all([import('@libp2p/crypto/keys'), import('ipns')])
   const key = privateKeyFromProtobuf(Buffer.from(privateKey, 'base64'))
 

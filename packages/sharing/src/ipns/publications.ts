@@ -10,9 +10,9 @@ import {
   type WriteOptions,
   type Written,
 } from '@pinset/interface'
-import { checkNotOnHold, parseKey } from '@pinset/model'
+import { parseKey } from '@pinset/model'
 
-import type { PeerParts, KnownRecord } from '../feature.ts'
+import type { FeatureCaller, KnownRecord, PeerParts } from '../feature.ts'
 import { checkPublishable, makePublic } from '../versions/make-public.ts'
 import { createKey, keyToName } from './keys.ts'
 import { PUBLICATION_EXTENSION, PUBLICATION_LIMITS, PUBLICATIONS, type StoredPublication } from './publication-table.ts'
@@ -67,8 +67,6 @@ export class Publications {
    */
   async add(given: NewPublication, options: Pick<WriteOptions, 'actor' | 'signal'>): Promise<PublicationResult> {
     const { consensus } = this.#peer
-    checkNotOnHold(consensus)
-
     const { isList = false, owner = isList ? INTERNAL_OWNER : '', name = isList ? LIST_NAME : '', allowSecrets } = given
     if (name === UNNAMED || isList !== (owner === INTERNAL_OWNER) || isList !== (name === LIST_NAME)) {
       throw new InvalidRequestError(`publish either a name other than ${LIST_NAME}, or the list of pins with --pinset`)
@@ -101,13 +99,18 @@ export class Publications {
    * @throws {RefusedError} when `deleteKey` is not set.
    * @throws {NotFoundError} when the IPNS name is not published.
    */
-  async remove(text: string, options: AbortOptions & { readonly deleteKey: boolean | undefined }): Promise<Written> {
+  async remove(
+    text: string,
+    { deleteKey }: { readonly deleteKey?: boolean | undefined },
+    call: FeatureCaller,
+  ): Promise<Written> {
+    const options = { signal: call.signal }
     const { ipnsName } = await this.find(text, options)
-    if (options.deleteKey !== true) {
+    if (deleteKey !== true) {
       throw new RefusedError(
         'nothing was changed: this deletes the key of the IPNS name for ever; add --export-key FILE, or --delete-key',
       )
     }
-    return await this.#peer.consensus.logChange(PUBLICATION_EXTENSION, { kind: 'remove', ipnsName }, options)
+    return await this.#peer.despiteHold(call).logChange(PUBLICATION_EXTENSION, { kind: 'remove', ipnsName }, options)
   }
 }

@@ -19,6 +19,7 @@ import { declareCall } from '@pinset/protocol'
 import { Worker } from '@pinset/resources'
 import * as z from 'zod'
 
+import type { FeatureConsensus } from '../feature.ts'
 import { jobResults, LeaderJobs, type LeaderJobsComponents, MAX_PROBLEM_CHARACTERS } from '../leader-jobs.ts'
 import type { ListBuilder } from '../public-list/list-builder.ts'
 import { versionToPath } from '../public-list/list-paths.ts'
@@ -43,6 +44,7 @@ const MAX_SEQUENCE = 2n ** 63n - 1n
 const RESULTS = declareCall('publications.results', z.null(), jobResults)
 
 export interface PublisherComponents extends LeaderJobsComponents {
+  readonly consensus: LeaderJobsComponents['consensus'] & Pick<FeatureConsensus, 'isOnHold' | 'logChange'>
   readonly ipfs: Pick<IpfsConnector, 'publishRecord'>
   readonly cluster: Pick<Cluster, 'content'>
   readonly served: ServedVersions
@@ -132,7 +134,7 @@ export class Publisher implements Startable {
 
     const value = cid === present.cid ? present.value : await versionToPath(cluster.content, version, options.signal)
     const fields = { ipnsName, cid, value, sequence: String(next), expiresMs: Date.now() + LIFETIME_MS }
-    const record = await signRecord(present.privateKey, fields, consensus.status())
+    const record = await signRecord(present.privateKey, fields, consensus)
     await consensus.logChange(
       PUBLICATION_EXTENSION,
       { kind: 'sign', ifSequence: present.sequence, record, ...fields },

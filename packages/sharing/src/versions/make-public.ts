@@ -2,7 +2,6 @@
 import { noVersion } from '@pinset/catalog'
 import {
   type AbortOptions,
-  type Cluster,
   type Consensus,
   DEFAULT_PIN_OPTIONS,
   type ListedRequest,
@@ -11,15 +10,15 @@ import {
   RefusedError,
 } from '@pinset/interface'
 import { listRequests } from '@pinset/model'
-import type { VisibilityGate } from '@pinset/privacy'
 
+import type { PeerParts } from '../feature.ts'
 import { isWhole } from './served-versions.ts'
 
 interface NameToPublish extends OwnedName, Pick<PinOptions, 'allowSecrets'> {}
 
 /** Throws what `makePublic` would throw now, and changes nothing. */
 export async function checkPublishable(
-  { consensus, gate }: { readonly consensus: Consensus; readonly gate: Pick<VisibilityGate, 'admit'> },
+  { consensus, gate }: Pick<PeerParts, 'consensus' | 'gate'>,
   { owner, name, allowSecrets }: NameToPublish,
   options: AbortOptions,
 ): Promise<void> {
@@ -36,7 +35,7 @@ export async function checkPublishable(
  * @throws {RefusedError} when the name has no complete version, or a version must not become public.
  */
 export async function makePublic(
-  { consensus, cluster }: { readonly consensus: Consensus; readonly cluster: Pick<Cluster, 'changeRequest'> },
+  { consensus, cluster }: Pick<PeerParts, 'cluster' | 'consensus'>,
   { allowSecrets, ...name }: NameToPublish,
   options: AbortOptions,
 ): Promise<number | undefined> {
