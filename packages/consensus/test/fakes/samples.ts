@@ -4,7 +4,6 @@ import { toPlacement } from '@pinset/model'
 import type { Entry } from '@pinset/raft'
 import { CID } from 'multiformats/cid'
 import { create } from 'multiformats/hashes/digest'
-import { hash } from 'node:crypto'
 
 import type { RequestId } from '../../../replica/src/codec/fields.ts'
 import { commandsEntry, START_MS } from '../../../replica/test/support/samples.ts'
