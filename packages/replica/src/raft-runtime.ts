@@ -182,7 +182,9 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
     this.peerset.committed(boot.memberships.findLast(({ index }) => index <= boot.commitIndex)?.index ?? 0)
 
     this.driver = new Driver({
-      ...components,
+      raftTransport: components.raftTransport,
+      clock,
+      logger,
       scheduler,
       core: this.#core,
       log: createVersionedLog(components),

@@ -77,6 +77,7 @@ export async function startConsensus(options: SoloOptions = {}): Promise<SoloCon
   await consensus.leadAlone()
   // The leader looks for expired pins once. No test should see this read.
   await turn()
+  consensus.resetListenerCount()
   return consensus
 }
 
@@ -112,6 +113,11 @@ export class SoloConsensus extends PinsetConsensus {
 
   get listenerCount(): number {
     return this.#listeners.size
+  }
+
+  /** The present listeners no longer count. After the start, they belong to the tasks of the leader. */
+  resetListenerCount(): void {
+    this.#listeners.clear()
   }
 
   /**
