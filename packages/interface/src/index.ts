@@ -5,7 +5,6 @@
  */
 export * from './ports/add-source.ts'
 export type * from './ports/admission.ts'
-export type * from './ports/bulk-rpc.ts'
 export * from './advice.ts'
 export type * from './ports/cluster.ts'
 export type * from './ports/consensus.ts'

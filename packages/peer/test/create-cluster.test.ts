@@ -1,5 +1,4 @@
 import {
-  type BulkRpc,
   type Cluster,
   DEFAULT_PIN_OPTIONS,
   InvalidRequestError,
@@ -12,6 +11,7 @@ import {
   silentLogger,
 } from '@pinset/interface'
 import { PrivateContent } from '@pinset/privacy'
+import type { BulkRpc } from '@pinset/tunnel'
 import { CID } from 'multiformats/cid'
 import { describe, expect, it } from 'vitest'
 

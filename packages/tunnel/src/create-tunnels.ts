@@ -1,7 +1,7 @@
-import type { BulkRpc } from '@pinset/interface'
 import type { Transport } from '@pinset/transport'
 
 import { BulkCalls } from './bulk/bulk-calls.ts'
+import type { BulkRpc } from './bulk/bulk-rpc.ts'
 import { DEFAULT_LIMITS, type TunnelLimits } from './context.ts'
 import { Tunnels } from './tunnels.ts'
 

@@ -6,7 +6,6 @@
  */
 import {
   type AbortOptions,
-  type BulkRpc,
   InvalidRequestError,
   NotAdmittedError,
   type PeerId,
@@ -19,6 +18,7 @@ import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2'
 import { buffer } from 'node:stream/consumers'
 
 import type { TunnelContext } from '../context.ts'
+import type { BulkRpc } from './bulk-rpc.ts'
 import { BulkStream, type Chunks } from './bulk-stream.ts'
 import type { BulkTransport } from './secure-tunnels.ts'
 import { type Direction, Sessions } from './sessions.ts'

@@ -3,7 +3,6 @@ import type { ExtensionHost } from '@pinset/consensus/internal'
 import { type Block, carHeader, carSection } from '@pinset/dag'
 import {
   type AbortOptions,
-  type BulkRpc,
   type Consensus,
   DeniedError,
   type ImportStats,
@@ -20,6 +19,7 @@ import {
 import { askStat, type IpfsWatch, type MemberReports } from '@pinset/members'
 import { nameOf } from '@pinset/model'
 import type { PrivateContent } from '@pinset/privacy'
+import type { BulkRpc } from '@pinset/tunnel'
 import type { CID } from 'multiformats/cid'
 
 import type { Allocator } from '../../allocator/allocator.ts'

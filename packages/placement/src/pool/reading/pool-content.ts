@@ -6,7 +6,6 @@ import { createBlockReader, DagMembers, type GetBlock, writeBlockStream } from '
 import {
   type AbortOptions,
   type BlocksOptions,
-  type BulkRpc,
   type Consensus,
   type DagReader,
   type DagStat,
@@ -26,6 +25,7 @@ import { askStat, hasContent, type IpfsWatch, MAX_CIDS_PER_REQUEST, type MemberR
 import { attempt, bothVersionsOf, isAllocatedTo, isShard, parseCid, splitList, visibilityOf } from '@pinset/model'
 import { waitBriefly } from '@pinset/resources'
 import { publicOrigins } from '@pinset/sources'
+import type { BulkRpc } from '@pinset/tunnel'
 import { resolvePath } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'

@@ -1,7 +1,5 @@
 /** Calls between members that carry content. */
-import type { AbortOptions } from '../options.ts'
-import type { PeerId } from '../peer.ts'
-import type { RpcMethod } from './rpc.ts'
+import type { AbortOptions, PeerId, RpcMethod } from '@pinset/interface'
 
 /** A stream of bytes. The sender may reuse a chunk when the next one is asked for. The receiver owns its chunks. */
 type Chunks = AsyncIterable<Uint8Array>
