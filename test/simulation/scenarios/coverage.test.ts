@@ -17,7 +17,7 @@ function mistakeOf(path: string): number | null {
   return digits === undefined ? null : Number(digits)
 }
 
-const mistakes = readFileSync(join(here, '..', '..', 'docs', 'RAFT-MISTAKES.md'), 'utf8')
+const mistakes = readFileSync(join(here, '..', '..', '..', 'docs', 'RAFT-MISTAKES.md'), 'utf8')
   .split('\n')
   .flatMap((line) => /^\| P(\d+) \|/.exec(line)?.[1] ?? [])
   .map(Number)
