@@ -359,7 +359,7 @@ export interface ContentCalls {
     car: Blob | Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
     options?: Pick<
       ClientAddOptions,
-      'allowEmpty' | 'expectedBytes' | 'isCounted' | 'pin' | 'noPin' | 'signal' | 'uploadId'
+      'allowEmpty' | 'expectedBytes' | 'sizing' | 'pin' | 'noPin' | 'signal' | 'uploadId'
     >,
   ): Operation<AddedRoot>
   /**

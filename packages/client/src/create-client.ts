@@ -340,14 +340,14 @@ function pinInput(options: ClientPinOptions = {}): Input<string, typeof REST.pin
 }
 
 function addInput(options: ClientAddOptions = {}): Input<string, typeof REST.add.query> {
-  const { pin, format, allowEmpty, expectedBytes, isCounted, noPin, uploadId, signal } = options
+  const { pin, format, allowEmpty, expectedBytes, sizing = 'estimated', noPin, uploadId, signal } = options
   return {
     ...pinInput(pin),
     ...chosenUnixfsOptions(options),
     format,
     allowEmpty,
     expectedBytes,
-    counted: isCounted,
+    counted: sizing === 'estimated' ? undefined : sizing === 'counted',
     noPin,
     uploadId,
     signal,

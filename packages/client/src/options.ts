@@ -1,16 +1,17 @@
 /** The arguments and results of the methods of the client. */
 import type { StatusWord } from '@pinset/endpoints'
-import type {
-  AbortOptions,
-  AddOptions,
-  NewUser as CompleteNewUser,
-  PeerId,
-  Pin,
-  PinListOptions as ListWriteOptions,
-  PinOptions,
-  ReadOptions,
-  VersionOptions,
-  Written,
+import {
+  type AbortOptions,
+  type AddOptions,
+  type NewUser as CompleteNewUser,
+  type PeerId,
+  type Pin,
+  type PinListOptions as ListWriteOptions,
+  type PinOptions,
+  type ReadOptions,
+  type UploadSizing,
+  type VersionOptions,
+  type Written,
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
@@ -176,14 +177,9 @@ export interface ClientAddOptions extends Omit<AddOptions, 'joinsRoots' | 'onImp
   /**
    * Says what `expectedBytes` means.
    *
-   * - True: it covers all requests, and the stored blocks that have no pin. If it fits, the upload may replace removed
-   *   content at once.
-   * - False: the client has left out the stored blocks, and the rest arrives only in unused space. After a
-   *   `NoSpaceError`, the client counts its size and tries again.
-   *
-   * @default the peer looks for an upper limit of the size when the unused space runs out
+   * @default 'estimated'
    */
-  readonly isCounted?: boolean | undefined
+  readonly sizing?: UploadSizing | undefined
 }
 
 /** The options for reading content. */

@@ -14,6 +14,7 @@ import {
   type StateSnapshot,
   StoppedError,
   toError,
+  UnconfirmedReadError,
 } from '@pinset/interface'
 
 import { CONSENSUS_METHODS } from './codec/rpc-codec.ts'
@@ -196,9 +197,7 @@ export class Reader {
     if (await conditions.until(isConfirmed, { deadlineMs, signal })) return this.#confirmed.index
 
     const last = this.#failure === undefined ? '' : ` (last: ${this.#failure})`
-    throw new NoLeaderError(
-      `no leader confirmed the read within ${limits.leaderWaitMs / 1000} s: ${this.#runtime.describeQuorum()}${last}`,
-    )
+    throw new UnconfirmedReadError(`within ${limits.leaderWaitMs / 1000} s: ${this.#runtime.describeQuorum()}${last}`)
   }
 
   #askLeader(): void {

@@ -146,8 +146,8 @@ export const nameMutants: readonly Mutant[] = [
   {
     id: 'content-names-empty-version-follows-content',
     file: 'packages/catalog/src/versions/write-version.ts',
-    find: '!needsEmptyNewest &&',
-    replace: '',
+    find: 'needsEmptyNewest || dependsOnOneVersion',
+    replace: 'dependsOnOneVersion',
     harm: 'An empty version replaces content that has just arrived.',
     test: { file: writers, name: 'no empty version' },
   },

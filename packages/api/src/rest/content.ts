@@ -9,6 +9,7 @@ import {
   type ImportOptions,
   type ImportStats,
   InvalidRequestError,
+  type UploadSizing,
 } from '@pinset/interface'
 import { freeAfterUse } from '@pinset/resources'
 import { buildTree, resolveOptions } from '@pinset/unixfs'
@@ -60,11 +61,11 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
         ...addOptions,
         isOneVersion,
         expectedBytes: query.expectedBytes,
-        isCounted: query.counted,
+        sizing: toSizing(query.counted),
         uploadId: query.uploadId,
         versionOf: pinOptions,
         pin: noPin && query.uploadId === undefined ? undefined : pinOptions,
-        shardBytes: query.shard === true ? query.shardSize || 'auto' : undefined,
+        shardBytes: query.shard === true ? query.shardSize || ('auto' as const) : undefined,
         onProtected: pinRoot.onProtected,
         signal: call.signal,
       }
@@ -192,4 +193,9 @@ function addOptionsFromQuery(query: QueryOf<(typeof CONTENT)['add']['query']>): 
     throw new InvalidRequestError('a CAR file cannot be put into a directory; leave out wrap-with-directory')
   }
   return { format: 'car' }
+}
+
+function toSizing(counted: boolean | undefined): UploadSizing {
+  if (counted === undefined) return 'estimated'
+  return counted ? 'counted' : 'deferred'
 }

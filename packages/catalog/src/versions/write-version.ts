@@ -238,12 +238,12 @@ async function commit(
     checkSuccessor(old, request)
   }
   const needsEmptyNewest = await checkSameContent(components, read, settings, options)
-  const allowsNewerVersions = !needsEmptyNewest && !dependsOnOneVersion(read)
+  const numbering = needsEmptyNewest || dependsOnOneVersion(read) ? 'exclusive' : 'concurrent'
 
   const earlier = options.isUpload === true && options.isPlanned !== true ? allocationsOf(read.newestPin) : []
   const holders = [...new Set([...(request.holders ?? []), ...earlier])]
   const keepsExpiry = read.kind === 'change' && request.expireAtMs === read.same?.expireAtMs
-  return await components.record({ ...request, holders }, { ...options, isNew, keepsExpiry, allowsNewerVersions })
+  return await components.record({ ...request, holders }, { ...options, isNew, keepsExpiry, numbering })
 }
 
 /** Whether the decision could change after a similar version with other content. */

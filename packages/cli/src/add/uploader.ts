@@ -8,6 +8,7 @@ import {
   NoSpaceError,
   NotStoredError,
   type UnixfsOptions,
+  type UploadSizing,
 } from '@pinset/interface'
 import { attempt } from '@pinset/model'
 import { createBuilder, PendingEntries, resolveOptions } from '@pinset/unixfs'
@@ -273,7 +274,7 @@ export class Uploader {
     const sender = new BlockSender({
       client: this.#context.client,
       // The estimate of a first version counts all files, also the stored ones.
-      options: { ...optionsOf(counts), uploadId, isCounted: this.#isCounted(upload) },
+      options: { ...optionsOf(counts), uploadId, sizing: this.#chooseSizing(upload) },
       estimateBytes: () => {
         if (size.kind === 'counted') return size.bytes
 
@@ -317,7 +318,9 @@ export class Uploader {
       // Without a count, the last request announces only its own blocks.
       const isEstimate = isPooled(upload) && !upload.sendsAll
       const counted =
-        size.kind === 'counted' ? { isCounted: true, expectedBytes: size.bytes } : isEstimate && { isCounted: false }
+        size.kind === 'counted'
+          ? { sizing: 'counted' as const, expectedBytes: size.bytes }
+          : isEstimate && { sizing: 'deferred' as const }
       const added = await sender.finish(built.cid, { ...optionsOf(counts), uploadId, ...counted })
       await print?.([...files.takeAll(), ...directories.values()])
 
@@ -333,11 +336,10 @@ export class Uploader {
     }
   }
 
-  /** See `ClientAddOptions.isCounted`. */
-  #isCounted(upload: Upload): boolean | undefined {
-    if (upload.size.kind === 'counted' || this.#isEstimateComplete(upload)) return true
+  #chooseSizing(upload: Upload): UploadSizing {
+    if (upload.size.kind === 'counted' || this.#isEstimateComplete(upload)) return 'counted'
     // A peer that gets all blocks can count them itself.
-    return isPooled(upload) && upload.sendsAll ? undefined : false
+    return isPooled(upload) && upload.sendsAll ? 'estimated' : 'deferred'
   }
 
   /** Whether a count may help after a refusal. In a pool, even a complete estimate may be too high. */

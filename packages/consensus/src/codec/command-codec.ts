@@ -27,7 +27,7 @@ export const commandCodec = createCodec(
     ifModifiedIndex: logField.index.nullable(),
     ifNameUnchangedSince: logField.index.nullable(),
     names: field.list(nameUpdate, PIN_MANY_LIMITS.maxPins),
-    allowsNewerVersions: optional(z.boolean()),
+    numbering: optional(field.word(pb.Numbering)),
     actor,
     isNew: z.boolean(),
     isUpload: z.boolean(),
@@ -49,8 +49,8 @@ export function toCommand(request: PinsetRequest, options: LogPinOptions & PinMa
   }
   if (request.kind.endsWith('-many') || request.kind === 'rename') checkMany(listCids(request))
 
-  const { names = [], allowsNewerVersions, original, retriesOnConflict = false, holder, isPlanned } = options
-  const conditions = { ifModifiedIndex, ifNameUnchangedSince, names, allowsNewerVersions }
+  const { names = [], numbering, original, retriesOnConflict = false, holder, isPlanned } = options
+  const conditions = { ifModifiedIndex, ifNameUnchangedSince, names, numbering }
   const isOnePin = request.kind === 'pin' || (request.kind === 'pin-many' && request.pins.length === 1)
   const shards = isOnePin ? options.shards?.map(shardToRequest) : undefined
   if (shards !== undefined) checkMany([...listCids(request), ...shards.map(({ cid }) => cid)])

@@ -150,15 +150,15 @@ export class NameWriter {
   }
 
   #isNextVersion(request: OwnedName & Pick<StoredRequest, 'version'>): boolean {
-    const { allowsNewerVersions, isNew } = this.#command
-    const asksForNumber = allowsNewerVersions !== undefined && request.version !== UNNUMBERED
+    const { numbering, isNew } = this.#command
+    const asksForNumber = numbering !== undefined && request.version !== UNNUMBERED
     return isNew && asksForNumber && this.#isSingleVersion(request)
   }
 
-  /** See `NameConditions.allowsNewerVersions`. */
+  /** See `NameConditions.numbering`. */
   #canAppend(name: NameUpdate, since: number): boolean {
-    const { request, allowsNewerVersions = false } = this.#command
-    if (!allowsNewerVersions || request.kind !== 'pin' || !this.#isNextVersion(request.pin)) return false
+    const { request, numbering } = this.#command
+    if (numbering !== 'concurrent' || request.kind !== 'pin' || !this.#isNextVersion(request.pin)) return false
     return haveSameSettings(name.settings, this.settingsOf(name)) && this.#counter.canAppend(request.pin, since)
   }
 

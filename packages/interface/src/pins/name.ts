@@ -60,15 +60,16 @@ export interface NameConditions {
   /** The names that were read at `ifNameUnchangedSince`. A write into any other name with settings is a conflict. */
   readonly names?: readonly NameUpdate[] | undefined
   /**
-   * Relaxes `ifNameUnchangedSince`, so that several callers can add versions to one name at the same time.
+   * Lets the state machine assign the number of a new version, unless the request is `UNNUMBERED`.
    *
-   * - True: versions that were added meanwhile cause no conflict. They must have other content, the same size in whole
-   *   megabytes, and leave the settings and the inherited options as they were.
-   * - False: every change of the name causes a conflict.
+   * - `exclusive`: every change of the name after `ifNameUnchangedSince` causes a conflict.
+   * - `concurrent`: several callers can add versions to one name at the same time. Versions that were added meanwhile
+   *   cause no conflict, if they have other content and the same size in whole megabytes, and leave the settings and
+   *   the inherited options as they were.
    *
-   * With true or false, the state machine assigns the number of a new version, unless the request has the number 0.
+   * @default the request keeps its own number
    */
-  readonly allowsNewerVersions?: boolean | undefined
+  readonly numbering?: 'exclusive' | 'concurrent' | undefined
 }
 
 /** The reason with which `logPins` refuses a request that `NameConditions` does not allow. */

@@ -28,6 +28,15 @@ import { raceSignal } from 'race-signal'
 
 import { readDeclaredBytes, type SourceOptions } from '../content/node-content.ts'
 import { supplyEmptyBlock } from './kubo-empty-blocks.ts'
+import {
+  HAS_NAN,
+  IS_CORRUPT,
+  IS_MISSING,
+  IS_REFUSED,
+  IS_TEMPORARY,
+  IS_VERIFY_COMPLETE,
+  MISSING_CID,
+} from './kubo-error-texts.ts'
 import { KuboError, type RpcClient } from './rpc-client.ts'
 
 /** The bytes of a sound block, or why there are none. */
@@ -37,13 +46,6 @@ interface DagStats {
   readonly DagStats?: readonly { readonly Cid: string; readonly Size?: number }[]
 }
 
-const IS_MISSING = /not found locally|could not find/u
-/** Other errors, such as too many open files, say nothing about the block. */
-const IS_CORRUPT = /different hash|input\/output error|is a directory|bad message|structure needs cleaning/u
-/** Kubo will never use this CID, because of its hash or a denylist. */
-export const IS_REFUSED = /digest too (?:small|large)|insecure hash function|is blocked and cannot/u
-/** A temporary error: it names a file, or Kubo stops. The errors of its decoders have no common words. */
-const IS_TEMPORARY = /\b(?:open|p?read|l?stat) [^/\\\n]*[/\\].*: |context (?:canceled|deadline)|closed$/u
 /** An error may quote a block. Its cause is at its end. */
 const MAX_MATCHED_CHARACTERS = 8192
 /** If `repo/verify` has left a corrupt block, wait this many times its duration before the next call. */
@@ -148,7 +150,7 @@ export class KuboBlocks {
       const call = { query: { arg: batch, offline: true }, signal }
       try {
         for await (const { Err } of this.#rpc.values<{ readonly Err: string }>('refs', call)) {
-          missing.add(/could not find (\w+)/u.exec(Err)?.[1])
+          missing.add(MISSING_CID.exec(Err)?.[1])
         }
       } catch (err) {
         // A denylist can fail the whole call. These blocks stay in the result.
@@ -242,7 +244,7 @@ export class KuboBlocks {
       for await (last of this.#rpc.values<typeof last>('dag/stat', call));
     } catch (err) {
       // Kubo divides by the size, and then cannot write the result as JSON.
-      if (messageOf(err).includes('unsupported value: NaN')) return 0
+      if (HAS_NAN.test(messageOf(err))) return 0
       if (findFault(err) !== undefined) return undefined
       throw err
     }
@@ -276,7 +278,7 @@ export class KuboBlocks {
       for await (const _ of this.#rpc.bytes('repo/verify', call));
     } catch (err) {
       // Kubo ends with an error if it could not fetch some blocks.
-      if (!/verify complete/u.test(messageOf(err))) throw err
+      if (!IS_VERIFY_COMPLETE.test(messageOf(err))) throw err
     } finally {
       this.#purgeMs = performance.now() - startMs
     }

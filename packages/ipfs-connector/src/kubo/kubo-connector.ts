@@ -51,6 +51,7 @@ import { KuboBlockChecks } from './kubo-block-checks.ts'
 import { KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
 import { KuboCopies, type KuboCopiesComponents } from './kubo-copies.ts'
 import { KuboDisk } from './kubo-disk.ts'
+import { HAS_NO_RECORD } from './kubo-error-texts.ts'
 import { importFromGateways, readAnywhere } from './kubo-gateways.ts'
 import { KuboLeases } from './kubo-leases.ts'
 import { findOverlap } from './kubo-overlap.ts'
@@ -427,7 +428,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
   async #findRecords(name: string, signal: AbortSignal): Promise<Uint8Array[]> {
     return await this.#rpc.value<{ Extra: string }>('routing/get', { query: { arg: `/ipns/${name}` }, signal }).then(
       ({ Extra }) => [Buffer.from(Extra, 'base64')],
-      (err: Error) => (err instanceof KuboError && err.message.includes('not found') ? [] : Promise.reject(err)),
+      (err: Error) => (err instanceof KuboError && HAS_NO_RECORD.test(err.message) ? [] : Promise.reject(err)),
     )
   }
 

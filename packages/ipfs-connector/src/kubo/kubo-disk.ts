@@ -7,11 +7,9 @@ import { Readable } from 'node:stream'
 import { HANG_MS } from '../built-in/range-reader.ts'
 import { isConnectionError } from '../errors.ts'
 import { TEST_WRITE_BYTES, WriteCheck } from '../write-check.ts'
+import { IS_FETCH_ERROR, IS_WRITE_ERROR } from './kubo-error-texts.ts'
 import { type FailedCall, KuboError, type RpcClient } from './rpc-client.ts'
 
-const IS_WRITE_ERROR = /read-only file system|quota exceeded|input\/output error|permission denied|not permitted/u
-/** Kubo only logs why it could not store a fetched block. */
-const IS_FETCH_ERROR = /failed to fetch all nodes/u
 const WRITING_COMMANDS = new Set(['dag/import', 'pin/add'])
 /** A read that was given up sooner says nothing about the disk. */
 const SUSPECT_READ_MS = 1_000

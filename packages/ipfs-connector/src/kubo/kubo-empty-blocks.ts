@@ -10,6 +10,7 @@ import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 import { Readable } from 'node:stream'
 
+import { MISSING_CID } from './kubo-error-texts.ts'
 import { KuboError, type RpcClient } from './rpc-client.ts'
 
 /** Each repetition may read a whole DAG again. */
@@ -71,5 +72,5 @@ export async function repeatWithEmptyBlocks(
 
 /** The CID that an offline call has not found. */
 export function findMissingBlock(err: unknown): string | undefined {
-  return err instanceof KuboError ? /could not find (\w+)/u.exec(err.message)?.[1] : undefined
+  return err instanceof KuboError ? MISSING_CID.exec(err.message)?.[1] : undefined
 }

@@ -29,8 +29,9 @@ import { raceSignal } from 'race-signal'
 
 import { noCluster } from '../errors.ts'
 import type { AdoptedPins } from './adopted-pins.ts'
-import { IS_REFUSED, type KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
+import { type KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
 import { putBlock, repeatWithEmptyBlocks, supplyWantedBlocks } from './kubo-empty-blocks.ts'
+import { IS_REFUSED, NOTHING_TO_UNPIN } from './kubo-error-texts.ts'
 import { findPinNames, listPins, type LookUpOptions } from './pin-lookup.ts'
 import type { RpcClient } from './rpc-client.ts'
 
@@ -197,7 +198,7 @@ export class KuboPins {
     try {
       await this.#rpc.value('pin/rm', { query: { arg: cids.map(String) } })
     } catch (err) {
-      if (!/not pinned/.test(messageOf(err))) throw err
+      if (!NOTHING_TO_UNPIN.test(messageOf(err))) throw err
     }
   }
 

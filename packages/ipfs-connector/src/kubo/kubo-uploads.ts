@@ -20,6 +20,7 @@ import { randomUUID } from 'node:crypto'
 
 import { incompleteDag } from '../errors.ts'
 import { findMissingBlock, repeatWithEmptyBlocks } from './kubo-empty-blocks.ts'
+import { HAS_WRONG_HASH } from './kubo-error-texts.ts'
 import type { KuboLeases } from './kubo-leases.ts'
 import type { KuboPins } from './kubo-pins.ts'
 import { KuboError, type RpcCall, type RpcClient } from './rpc-client.ts'
@@ -127,7 +128,7 @@ async function statsOf(rpc: RpcClient, lines: AsyncIterable<ImportLine>): Promis
       if (Stats !== undefined) stats = { blocks: Stats.BlockCount, blockBytes: Stats.BlockBytesCount }
     }
   } catch (cause) {
-    const isBadBlock = cause instanceof KuboError && /mismatch in content integrity/.test(cause.message)
+    const isBadBlock = cause instanceof KuboError && HAS_WRONG_HASH.test(cause.message)
     throw isBadBlock
       ? new InvalidRequestError(`the CAR file is damaged; create it again. ${cause.message}`, { cause })
       : cause

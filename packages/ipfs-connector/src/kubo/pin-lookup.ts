@@ -3,7 +3,8 @@ import { type AbortOptions, messageOf, type PinMode } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
-import { IS_REFUSED, PARALLEL_CALLS } from './kubo-blocks.ts'
+import { PARALLEL_CALLS } from './kubo-blocks.ts'
+import { IS_NOT_PINNED, IS_REFUSED } from './kubo-error-texts.ts'
 import type { RpcClient } from './rpc-client.ts'
 
 export interface LookUpOptions extends AbortOptions {
@@ -88,7 +89,7 @@ async function lookUpPart(
         return
       }
       if (isRefused) (open[0] as Lookup).isRefused = true
-      else if (!/is not pinned/.test(messageOf(err))) throw err
+      else if (!IS_NOT_PINNED.test(messageOf(err))) throw err
       missesInRow = count === 0 ? missesInRow + 1 : 1
       count += 1
     }

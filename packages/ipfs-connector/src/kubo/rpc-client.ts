@@ -15,6 +15,7 @@ import type { Dispatcher } from 'undici'
 
 import { isConnectionError, silence, stopped, unreachable } from '../errors.ts'
 import { IdleTimeout } from '../idle-timeout.ts'
+import { IS_DIRECTORY, IS_DISK_FULL, IS_WRONG_PATH, MISSING_LINK } from './kubo-error-texts.ts'
 
 const MAX_LINE_CHARACTERS = 1 << 20
 const MAX_ERROR_BYTES = 64 << 10
@@ -300,15 +301,15 @@ function toSearch(query: Readonly<Record<string, QueryValue>>): string {
 
 /** The node sends only a message, no error code. */
 function toError(message: string): Error {
-  const [, missing] = /no link named (".*") under /.exec(message) ?? []
+  const [, missing] = MISSING_LINK.exec(message) ?? []
   if (missing !== undefined) {
     return new NotFoundError(`there is nothing at this path: no file or folder is named ${missing}`)
   }
-  if (/LookupBySegment/.test(message)) return new NotFoundError(`there is nothing at this path: ${message}`)
-  if (/is a directory/.test(message)) {
+  if (IS_WRONG_PATH.test(message)) return new NotFoundError(`there is nothing at this path: ${message}`)
+  if (IS_DIRECTORY.test(message)) {
     return new InvalidRequestError('this is a directory; give the path of a file in it')
   }
-  if (/no space left/.test(message)) return createNoSpaceError()
+  if (IS_DISK_FULL.test(message)) return createNoSpaceError()
   return new KuboError(`The IPFS node says: ${message}`)
 }
 

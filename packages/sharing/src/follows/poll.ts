@@ -111,7 +111,7 @@ export class Poll {
   /** Stores a CAR file without roots. See `AddOptions.isForeign`. */
   async store(
     content: Parameters<Destination['store']>[0],
-    given: Pick<ImportOptions, 'expectedBytes' | 'isCounted' | 'isForeign' | 'onPartLease' | 'pin'>,
+    given: Pick<ImportOptions, 'expectedBytes' | 'sizing' | 'isForeign' | 'onPartLease' | 'pin'>,
   ): Promise<void> {
     const { peer, signal } = this
     const options = { ...given, format: 'car', signal } as const

@@ -24,6 +24,7 @@ import {
   NoSpaceError,
   type Pin,
   type PinOptions,
+  type UploadSizing,
 } from '@pinset/interface'
 import { cidKey, spaceOf } from '@pinset/model'
 import { waitBriefly } from '@pinset/resources'
@@ -53,7 +54,7 @@ export interface Destination {
 interface Route {
   readonly pin: Partial<PinOptions>
   readonly expectedBytes: number
-  readonly isCounted?: boolean
+  readonly sizing?: UploadSizing
 }
 
 export interface ContentSource extends Pick<Source, 'title' | 'getBlock'> {
@@ -293,7 +294,7 @@ async function chooseRoute({ source, destination }: Copy, root: CID, declaredByt
   const pin = { replicationFactorMin: copies, replicationFactorMax: copies, userAllocations }
   const isNamed = userAllocations.length > 0
   // A known size counts in the queue of the named peer already. A reservation would count it twice.
-  if (isNamed && bytes !== undefined) return { pin, expectedBytes: 0, isCounted: true }
+  if (isNamed && bytes !== undefined) return { pin, expectedBytes: 0, sizing: 'counted' }
   if (placement?.kind !== 'peers') return { pin, expectedBytes: 0 }
 
   const members: Pick<DagSpaceComponents, 'has' | 'read'> = {

@@ -123,14 +123,9 @@ export interface ImportOptions extends AddOptions {
   /**
    * Says what `expectedBytes` means.
    *
-   * - True: it is the size of the whole upload, over all its requests, including blocks that are stored but not pinned.
-   *   If this size fits, nodes may delete removed content for the upload at once.
-   * - False: the client sends only the blocks that the members lack, and the upload may use only free space. After a
-   *   `NoSpaceError`, the client measures the whole size and retries.
-   *
-   * @default the peer looks for an upper limit of the size when the unused space runs out
+   * @default 'estimated'
    */
-  readonly isCounted?: boolean | undefined
+  readonly sizing?: UploadSizing | undefined
   /** The free quota of the owner. The upload reserves no more than this for each copy. */
   readonly maxNewBytes?: number | undefined
   /**
@@ -219,3 +214,14 @@ export interface AddedEntry {
   /** For a root: which members store its blocks. Pass it to the pin request. See `ImportOptions.pin`. */
   readonly placement?: StoredContent | undefined
 }
+
+/**
+ * Says who finds out the size of an upload, and when. Nodes delete removed content only for an upload that fits.
+ *
+ * - `counted`: `expectedBytes` is the size of the whole upload, over all its requests. It includes blocks that are stored
+ *   but not pinned. If this size fits, nodes may delete removed content for the upload at once.
+ * - `deferred`: the client sends only the blocks that the members lack, and the upload may use only unused space. After a
+ *   `NoSpaceError`, the client counts the whole size and retries.
+ * - `estimated`: the peer looks for an upper limit of the size when the unused space runs out.
+ */
+export type UploadSizing = 'counted' | 'deferred' | 'estimated'

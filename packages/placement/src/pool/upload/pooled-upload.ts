@@ -184,7 +184,7 @@ export class PooledUpload implements UploadRoute {
     const stream: Stream = {
       reader,
       total: { blocks: 0, blockBytes: 0 },
-      size: { bytes: upload.expectedBytes ?? 0, mayReclaim: this.#options.isCounted === true },
+      size: { bytes: upload.expectedBytes ?? 0, mayReclaim: this.#options.sizing === 'counted' },
       skippedBytes: 0,
       sentBytes: new Map(),
       full: new Set(),
@@ -327,7 +327,7 @@ export class PooledUpload implements UploadRoute {
   /** Returns a plan that may delete removed content. Undefined: no upper limit of the size is known to fit. */
   async #admitWhole(stream: Stream): Promise<Plan | undefined> {
     const policy = await this.#findPolicy()
-    if (policy === undefined || this.#options.isCounted === false) return undefined
+    if (policy === undefined || this.#options.sizing === 'deferred') return undefined
 
     const { reader, full } = stream
     const exactBytes = await reader.measure(MEASURED_BYTES)
@@ -353,7 +353,7 @@ export class PooledUpload implements UploadRoute {
     const { content, watch } = this.#context
     const { sections, expectedBytes = 0, signal } = upload
     // The client has asked the members already.
-    if (this.#options.isCounted === false) return sections
+    if (this.#options.sizing === 'deferred') return sections
 
     const tinyBytes = Math.min(SMALL_PIN_BYTES, (watch.storage?.freeBytes ?? Infinity) * CHECKED_SHARE)
     let unusedBytes: number | undefined
@@ -450,7 +450,7 @@ export class PooledUpload implements UploadRoute {
     const smallBytes = Math.min(SMALL_PIN_BYTES, (watch.storage?.freeBytes ?? Infinity) / 2)
     const beginsHere = expectedBytes <= smallBytes && this.#options.shardBytes === undefined
     if (beginsHere && watch.writeError === undefined && !(await this.#avoidsOwnNode())) {
-      yield { peerId: self, maxBytes: smallBytes, mayReclaim: this.#options.isCounted !== false }
+      yield { peerId: self, maxBytes: smallBytes, mayReclaim: this.#options.sizing !== 'deferred' }
     }
 
     const policy = await this.#findPolicy()
@@ -458,7 +458,8 @@ export class PooledUpload implements UploadRoute {
     // An upload for named peers may be refused here, before it reserves room.
     const fallback = policy !== undefined && isNamed(policy) ? await this.#chooseNamed(policy) : self
     if (policy !== undefined) {
-      const isWhole = this.#options.isCounted === undefined && policy.previous === undefined && !beginsHere
+      const { sizing = 'estimated' } = this.#options
+      const isWhole = sizing === 'estimated' && policy.previous === undefined && !beginsHere
       const mayReclaim = isAlone || stream.size.mayReclaim || (isWhole && expectedBytes > 0)
       stream.size = { bytes: expectedBytes, mayReclaim }
 
@@ -470,7 +471,7 @@ export class PooledUpload implements UploadRoute {
     }
 
     // Without a plan, one peer stores the blocks, and the leader judges the pin.
-    const mayReclaim = policy === undefined ? this.#options.isCounted !== false : isAlone
+    const mayReclaim = policy === undefined ? this.#options.sizing !== 'deferred' : isAlone
     for (;;) yield { peerId: fallback, maxBytes: Infinity, mayReclaim }
   }
 
