@@ -151,7 +151,7 @@ describe('Pinning Service API: requests', () => {
 
   it('report a refusal, and a wrong CID', async () => {
     override(cluster, 'pin', () => async () => ({
-      outcome: { kind: 'refused', reason: 'the pin has no room' },
+      outcome: { kind: 'refused', code: 'too-many-requests', reason: 'the pin has no room' },
       revision: 1,
     }))
     const full = await call('POST', '/pins', { cid })

@@ -157,7 +157,12 @@ describe('endpoints/pins.ts', () => {
   })
 
   it.each([
-    [{ kind: 'refused', reason: 'not enough peers to allocate CID' }, 409, 'ERR_REFUSED', /not enough peers/],
+    [
+      { kind: 'refused', code: 'shards-lack-peers', reason: 'not enough peers to allocate CID' },
+      409,
+      'ERR_REFUSED',
+      /not enough peers/,
+    ],
     [{ kind: 'conflict', modifiedIndex: 7 }, 409, 'ERR_CONFLICT', /its modified index is 7/],
     [{ kind: 'expired' }, 410, 'ERR_IDEMPOTENCY_EXPIRED', /has expired/],
   ] as const)('POST and DELETE /pins/{cid} answer the outcome %o with %d', async (outcome, status, code, message) => {

@@ -124,7 +124,9 @@ describe('a list that is repeated', () => {
       {
         recorded: 2,
         changed: 2,
-        refused: [{ request: requests[1], reason: 'somebody else has changed this pin meanwhile' }],
+        refused: [
+          { request: requests[1], code: 'changed-meanwhile', reason: 'somebody else has changed this pin meanwhile' },
+        ],
       },
     ])
     expect((await consensus.allPins()).map(({ name }) => name)).toEqual(['old', 'b', ''])

@@ -89,6 +89,8 @@ export type {
   PinRequest,
   PinRequestId,
   Placement,
+  Refusal,
+  RefusalCode,
   RefusedOutcome,
   ReplicationFactors,
   StoredRequest,

@@ -15,7 +15,6 @@ export { readStoredPinset, rowsToPins, rowsToSettings } from './stored-pinset.ts
 // For extensions.
 export { optionalVisibility, quotaChange } from './codec/fields.ts'
 export { type SizedRequest, sizedRequestCodec } from './codec/pin-codec.ts'
-export type { Extension, ExtensionHost } from './machine/extension.ts'
+export { type Extension, type ExtensionHost, refused } from './machine/extension.ts'
 export { HOLD_EXTENSION } from './machine/hold-table.ts'
 export { setQuota, setSharedBytes } from './machine/owner-table.ts'
-export { refused } from './machine/refusals.ts'

@@ -5,8 +5,8 @@ import { hash } from 'node:crypto'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { toCommand } from '../../consensus/src/codec/command-codec.ts'
+import { refusalOf } from '../../consensus/src/codec/refusals.ts'
 import { toExtensionRequest } from '../../consensus/src/machine/extension.ts'
-import { REFUSALS } from '../../consensus/src/machine/refusals.ts'
 import { findUnapplied } from '../../consensus/src/unapplied.ts'
 import { ConsensusCluster, requestOf } from '../../consensus/test/support/consensus-cluster.ts'
 import { ANY_DENY_RULE, changeDenyRules, DENY_EXTENSION, readDenylist } from '../src/deny/deny-table.ts'
@@ -27,10 +27,10 @@ describe('deny rules', () => {
     const consensus = await startPeer()
     await consensus.logPin(bad)
     await changeDenyRules(consensus, { rules: [RULE] })
-    const reason = REFUSALS.denied
-    expect((await consensus.logPin({ ...bad, name: 'new' })).outcome).toEqual({ kind: 'refused', reason })
+    const refusal = refusalOf('denied')
+    expect((await consensus.logPin({ ...bad, name: 'new' })).outcome).toEqual({ kind: 'refused', ...refusal })
     const { outcome } = await consensus.logPins([good, { ...bad, owner: 'anna' }])
-    expect(outcome).toEqual({ kind: 'pinned-many', refused: [{ cid: bad.cid, reason }] })
+    expect(outcome).toEqual({ kind: 'pinned-many', refused: [{ cid: bad.cid, ...refusal }] })
     expect((await consensus.logPin({ ...bad, visibility: 'private' })).outcome).toMatchObject({ changed: true })
     await changeDenyRules(consensus, { rules: [RULE], remove: true })
     expect(readDenylist(consensus).rows.size).toBe(0)

@@ -7,7 +7,6 @@ import {
   InvalidRequestError,
   type ListedChange,
   type ListedPin,
-  NAME_CONFLICT,
   type NameConditions,
   type NameUpdate,
   NO_REVISION,
@@ -19,6 +18,8 @@ import {
   type PinManyProgress,
   type PinRecord,
   type PinRequest,
+  type Refusal,
+  type RefusalCode,
   RefusedError,
   type RefusedOutcome,
   SecretFilesError,
@@ -33,6 +34,8 @@ import { compareListed } from './compare-listed.ts'
 import { ListedNames } from './listed-names.ts'
 import { Group, groupsOf, roundsOf } from './pin-groups.ts'
 import type { Replacement } from './replacement.ts'
+
+const OUTDATED_NAME: Refusal = { code: 'name-conflict', reason: 'an earlier line of the list has changed the name' }
 
 /** In a peer, `logPins` leads to the visibility gate. */
 export type ListConsensus = Pick<PinLog, 'logPins'> &
@@ -299,13 +302,13 @@ export class ListWriter<Request extends ListedPin> {
           for await (const result of this.#logLines(part, condition)) {
             revision = Math.max(revision, result.revision)
             for (const { request, wanted } of result.changes) {
-              const reason = result.reasonOf(wanted)
-              if (reason === undefined) {
+              const refusal = result.refusalOf(wanted)
+              if (refusal === undefined) {
                 changed += 1
                 if (condition !== undefined) written.set(cidKey(wanted.cid), result.revision)
               } else {
                 recorded -= 1
-                refused.push({ request, reason })
+                refused.push({ request, ...refusal })
               }
             }
           }
@@ -332,7 +335,7 @@ export class ListWriter<Request extends ListedPin> {
       request.nameSettings ? 'left' : 'plain',
     )
     const settle = (result: WrittenLines<Request>): WrittenLines<Request> => {
-      const hasConflict = ({ wanted }: Change<Request>): boolean => result.reasonOf(wanted) === NAME_CONFLICT
+      const hasConflict = ({ wanted }: Change<Request>): boolean => result.refusalOf(wanted)?.code === 'name-conflict'
       left.push(...result.changes.filter(hasConflict))
       return { ...result, changes: result.changes.filter((change) => !hasConflict(change)) }
     }
@@ -354,14 +357,14 @@ export class ListWriter<Request extends ListedPin> {
     await using view = await this.#components.consensus.state({ signal: this.#options.signal })
     const decided = await this.#names.decide(view, changes)
     for (const change of decided.refused)
-      yield { changes: [change], revision: NO_REVISION, reasonOf: () => change.reason }
+      yield { changes: [change], revision: NO_REVISION, refusalOf: () => ({ reason: change.reason }) }
 
     const conditions = { ifUnchangedSince, ifNameUnchangedSince: view.revision, names: decided.names }
     for await (const result of this.#logPins(decided.accepted, conditions)) {
       const requests = result.changes.map(({ wanted }) => wanted)
       this.#names.remember(
         decided,
-        requests.filter((request) => result.reasonOf(request) === undefined),
+        requests.filter((request) => result.refusalOf(request) === undefined),
       )
       yield result
     }
@@ -387,7 +390,8 @@ export class ListWriter<Request extends ListedPin> {
       // A removed peer refuses everything, so the rest of the list would be useless.
       const isRefused = error instanceof RefusedError && consensus.status().relation === 'member'
       if (!isRefused && !(error instanceof InvalidRequestError || error instanceof SecretFilesError)) throw error
-      if (changes.length === 1) return yield { changes, revision: NO_REVISION, reasonOf: () => error.message }
+      if (changes.length === 1)
+        return yield { changes, revision: NO_REVISION, refusalOf: () => ({ reason: error.message }) }
 
       const middle = Math.ceil(changes.length / 2)
       const first = changes.slice(0, middle)
@@ -398,7 +402,7 @@ export class ListWriter<Request extends ListedPin> {
       const { outdated, current = [] } = Object.groupBy(changes.slice(middle), ({ wanted }) =>
         changedNames.has(nameKey(wanted)) ? 'outdated' : 'current',
       )
-      if (outdated !== undefined) yield { changes: outdated, revision: NO_REVISION, reasonOf: () => NAME_CONFLICT }
+      if (outdated !== undefined) yield { changes: outdated, revision: NO_REVISION, refusalOf: () => OUTDATED_NAME }
       yield* this.#logPins(current, conditions)
     }
   }
@@ -433,17 +437,17 @@ export class ListWriter<Request extends ListedPin> {
       const left = round.filter(({ cid }) => !changedMeanwhile.has(cidKey(cid)))
       if (left.length === 0) break
 
-      const { reasonOf } = await unpin(left.map(requestIdOf), revision)
+      const { refusalOf } = await unpin(left.map(requestIdOf), revision)
       for (const request of left) {
-        if (reasonOf(request) === undefined) count += 1
+        if (refusalOf(request) === undefined) count += 1
         else changedMeanwhile.add(cidKey(request.cid))
       }
     }
 
     if (whole.length > 0) {
       const cids = whole.map(([first]) => (first as StoredRequest).cid)
-      const { reasonOf } = await unpin(cids, viewRevision)
-      count += whole.flat().filter((request) => reasonOf(request) === undefined).length
+      const { refusalOf } = await unpin(cids, viewRevision)
+      count += whole.flat().filter((request) => refusalOf(request) === undefined).length
     }
     return { recorded: count, changed: count, revision, refused: [] }
   }
@@ -452,8 +456,8 @@ export class ListWriter<Request extends ListedPin> {
     if (outcome.kind === 'refused') throw new RefusedError(outcome.reason)
     if (this.#options.unchangedSince !== undefined) this.#ownRevisions.add(revision)
 
-    const reasons = new Map(outcome.refused.map(({ cid, reason }) => [cidKey(cid), reason]))
-    return { revision, reasonOf: ({ cid }) => (reasons.size === 0 ? undefined : reasons.get(cidKey(cid))) }
+    const refusals = new Map(outcome.refused.map(({ cid, ...refusal }) => [cidKey(cid), refusal]))
+    return { revision, refusalOf: ({ cid }) => (refusals.size === 0 ? undefined : refusals.get(cidKey(cid))) }
   }
 }
 
@@ -461,7 +465,7 @@ export class ListWriter<Request extends ListedPin> {
 interface Written {
   readonly revision: number
   /** Undefined: the request was not refused. */
-  readonly reasonOf: (request: PinRequest) => string | undefined
+  readonly refusalOf: (request: PinRequest) => { readonly code?: RefusalCode; readonly reason: string } | undefined
 }
 
 function publicFirst(a: Change<ListedPin>, b: Change<ListedPin>): number {

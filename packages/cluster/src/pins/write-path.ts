@@ -19,8 +19,8 @@ import {
   type PinListOptions,
   type PinLog,
   type PinRequest,
-  QUOTA_REFUSALS,
   QuotaExceededError,
+  type Refusal,
   RefusedError,
   type StoredContent,
 } from '@pinset/interface'
@@ -74,7 +74,7 @@ export class WritePath {
     const writing = isLocal ? { ...options, holder: this.#self } : options
 
     const written = await counters.write(this.#logWholeOrSharded(placed, writing))
-    if (written.outcome.kind === 'refused') await throwIfOverQuota(consensus, sized, written.outcome.reason, options)
+    if (written.outcome.kind === 'refused') await throwIfOverQuota(consensus, sized, written.outcome, options)
     return written
   }
 
@@ -158,22 +158,21 @@ function withInlineSize<Request extends PinRequest>(request: Request): Request {
 /**
  * Explains with figures why a quota has refused a pin.
  *
- * @param reason - of a refused outcome.
  * @throws {QuotaExceededError} when a quota has caused the refusal.
  */
 async function throwIfOverQuota(
   consensus: Pick<Consensus, 'state'>,
   { cid, owner = ADMIN_OWNER, bytes }: PinRequest,
-  reason: string,
+  { code, reason }: Refusal,
   { signal }: AbortOptions = {},
 ): Promise<void> {
-  if (reason !== QUOTA_REFUSALS.pins && reason !== QUOTA_REFUSALS.bytes) return
+  if (code !== 'pin-quota' && code !== 'byte-quota') return
 
   let message: string
   try {
     await using view = await consensus.state({ signal })
     const size = bytes ?? (await view.find([cid])).at(0)?.pin.bytes
-    const option = reason === QUOTA_REFUSALS.pins ? '--max-pins' : '--max-bytes'
+    const option = code === 'pin-quota' ? '--max-pins' : '--max-bytes'
     message =
       `${cid.toString()}${size === undefined ? '' : ` (${bytesText(size)})`} does not fit into the quota of ${owner}, who uses ${usageText(await view.usage(owner))}. ` +
       `Remove pins or old versions, or ask an administrator to raise the quota with \`pinset users set NAME ${option}\``

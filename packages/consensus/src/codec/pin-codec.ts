@@ -39,6 +39,7 @@ import {
   quotaChange,
   replicationFactor,
 } from './fields.ts'
+import { storedRefusal } from './refusals.ts'
 
 /**
  * A request in a command. With `createdMs` 0, the machine chooses the time. Until the leader has chosen the
@@ -288,7 +289,7 @@ export const outcome = field.oneof({
     modifiedIndex: field.int({ min: 1 }),
     changed: z.boolean(),
   }),
-  refused: ['reason', field.text({ max: 1024 })],
+  refused: storedRefusal,
   conflict: ['modifiedIndex', index],
   expired: field.empty,
   unpinned: ['pin', wholePin],

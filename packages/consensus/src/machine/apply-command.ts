@@ -3,18 +3,18 @@
  *
  * The checks have this order: the idempotency key, `ifModifiedIndex`, the name, the request itself.
  */
-import { type AppliedChange, NAME_CONFLICT, NOT_PINNED_INDEX, type PinManyOutcome } from '@pinset/interface'
+import { type AppliedChange, NOT_PINNED_INDEX, type PinManyOutcome, type Refusal } from '@pinset/interface'
 import type { ApplyContext } from '@pinset/replica'
 import type { CID } from 'multiformats/cid'
 
 import { listCids, type PinsetCommand } from '../codec/command-codec.ts'
 import type { KeyedOutcome, OperationOutcome, PinsetRequest } from '../codec/pin-codec.ts'
+import { refusalOf } from '../codec/refusals.ts'
 import { changeDefaults } from './defaults-table.ts'
 import { type Extension, readExtensionRequest, renameReferences } from './extension.ts'
 import { PIN_KEYS } from './idempotency-table.ts'
 import { setQuota } from './owner-table.ts'
 import { PinWriter } from './pin-table.ts'
-import { REFUSALS } from './refusals.ts'
 
 /** `revision` is there if the request has finished before, with the same idempotency key. */
 export type CommandOutcome = OperationOutcome & { readonly revision?: number }
@@ -101,28 +101,28 @@ function changeMany(
   request: Extract<PinsetRequest, { readonly kind: `${string}-many` }>,
   since: number | null,
 ): PinManyOutcome {
-  const refusals: { cid: CID; reason: string }[] = []
+  const refusals: (Refusal & { cid: CID })[] = []
   const mayChange = ({ cid }: { readonly cid: CID }): boolean => {
     if (since === null) return true
 
     const row = pins.get(cid)
     const isAllowed =
       row === undefined ? since === NOT_PINNED_INDEX || request.kind !== 'pin-many' : row.modifiedIndex <= since
-    if (!isAllowed) refusals.push({ cid, reason: REFUSALS.changedMeanwhile })
+    if (!isAllowed) refusals.push({ cid, ...refusalOf('changed-meanwhile') })
     return isAllowed
   }
 
   if (request.kind === 'pin-many') {
     for (const pin of request.pins.filter(mayChange)) {
       const outcome = pins.put(pin)
-      if (outcome.kind === 'refused') refusals.push({ cid: pin.cid, reason: outcome.reason })
-      if (outcome.kind === 'conflict') refusals.push({ cid: pin.cid, reason: NAME_CONFLICT })
+      if (outcome.kind === 'refused') refusals.push({ cid: pin.cid, code: outcome.code, reason: outcome.reason })
+      if (outcome.kind === 'conflict') refusals.push({ cid: pin.cid, ...refusalOf('name-conflict') })
     }
   } else if (request.kind === 'unpin-many') {
     for (const removal of request.removals.filter(mayChange)) pins.remove(removal)
   } else {
     for (const update of request.updates.filter(mayChange)) {
-      if (!pins.update(update)) refusals.push({ cid: update.cid, reason: REFUSALS.changedMeanwhile })
+      if (!pins.update(update)) refusals.push({ cid: update.cid, ...refusalOf('changed-meanwhile') })
     }
   }
 

@@ -1,5 +1,11 @@
 /** How a package above this one adds replicated tables. "Add a feature" in ARCHITECTURE.md has an example. */
-import type { AbortOptions, ChangeOutcome, Committed, OwnedName } from '@pinset/interface'
+import {
+  type AbortOptions,
+  type ChangeOutcome,
+  type Committed,
+  type OwnedName,
+  type RefusedOutcome,
+} from '@pinset/interface'
 import type { MessageCodec } from '@pinset/protocol'
 import {
   type ApplyContext,
@@ -117,4 +123,9 @@ export function renameReferences(extensions: readonly Extension[], rows: Rows, r
 
 function listNamedTables(extensions: readonly Extension[]): readonly Table<OwnedName>[] {
   return extensions.flatMap(({ namedTables = [] }) => namedTables)
+}
+
+/** The outcome of a command that its extension has refused. */
+export function refused(reason: string): RefusedOutcome {
+  return { kind: 'refused', code: 'extension', reason }
 }

@@ -1,13 +1,20 @@
 /** The usage and the quota of each owner. */
-import { CorruptError, type OwnerUsage, type Pin, type PinRecord, type QuotaChange } from '@pinset/interface'
+import {
+  CorruptError,
+  type OwnerUsage,
+  type Pin,
+  type PinRecord,
+  type QuotaChange,
+  type RefusedOutcome,
+} from '@pinset/interface'
 import { allocationsOf, ownedBy } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import type { Rows } from '@pinset/replica'
 import { logField, type TunedTable } from '@pinset/replica/internal'
 import * as z from 'zod'
 
+import { refusedBy } from '../codec/refusals.ts'
 import { countAllocation } from './allocation-table.ts'
-import { REFUSALS } from './refusals.ts'
 import { addBytes } from './totals.ts'
 
 const limit = field.int().nullable()
@@ -120,17 +127,17 @@ export function findQuotaRefusal(
   owner: string,
   before: PinRecord | undefined,
   after: PinRecord,
-): string | null {
+): RefusedOutcome | undefined {
   const { pins, bytes, metadataBytes, sharedBytes, maxPins, maxBytes } = readOwner(rows, owner)
-  if (maxPins === null && maxBytes === null) return null
+  if (maxPins === null && maxBytes === null) return undefined
   const [old, next] = [ownedBy(before, owner), ownedBy(after, owner)]
   const more = difference(old, next)
-  if (maxPins !== null && more.pins > 0 && pins + more.pins > maxPins) return REFUSALS.pinQuota
+  if (maxPins !== null && more.pins > 0 && pins + more.pins > maxPins) return refusedBy('pin-quota')
   // Content of unknown size needs at least one byte.
   const contentBytes = old?.pin.mode === next?.pin.mode ? more.bytes : Math.max(more.bytes, 1)
   const needed = contentBytes + more.metadataBytes
   const usedBytes = bytes - sharedBytes + metadataBytes
-  return maxBytes !== null && needed > 0 && usedBytes + needed > maxBytes ? REFUSALS.byteQuota : null
+  return maxBytes !== null && needed > 0 && usedBytes + needed > maxBytes ? refusedBy('byte-quota') : undefined
 }
 
 /** Counts a change of a pin. A new size or new allocations count for all its owners. */

@@ -16,11 +16,11 @@ import type { Rows } from '@pinset/replica'
 
 import type { PinsetCommand } from '../codec/command-codec.ts'
 import type { LoggedRequest } from '../codec/pin-codec.ts'
+import { refusedBy } from '../codec/refusals.ts'
 import type { NameWriter } from './name-table.ts'
 import { findQuotaRefusal } from './owner-table.ts'
 import { isTooLarge } from './pin-row-codec.ts'
 import { type PinRow, publishesMore, publishesPart } from './pin-row.ts'
-import { REFUSALS, refused } from './refusals.ts'
 import { lacksPeers, type ShardChange } from './shard-rows.ts'
 
 /** These checks apply to every request, even if it would change nothing. */
@@ -79,7 +79,7 @@ export function findFailure<Subject>(checks: readonly Check<Subject>[], subject:
 
 /** The request of a shard changes only together with its root. */
 function checkOwner({ given }: IncomingRequest): Failure | undefined {
-  return given.owner === SHARD_OWNER ? refused(REFUSALS.isShard) : undefined
+  return given.owner === SHARD_OWNER ? refusedBy('is-shard') : undefined
 }
 
 /** The writer must have seen the current settings and versions of the name. */
@@ -91,7 +91,7 @@ function checkName({ given, row, replaced, names }: IncomingRequest): Failure | 
 
 /** The leader has marked the denied pins in the command. An existing request may still change. */
 function checkDenyRules({ given, replaced, command }: IncomingRequest): Failure | undefined {
-  return replaced === undefined && isDenied(command, given) ? refused(REFUSALS.denied) : undefined
+  return replaced === undefined && isDenied(command, given) ? refusedBy('denied') : undefined
 }
 
 function isDenied({ denied, request }: PinsetCommand, given: LoggedRequest): boolean {
@@ -100,40 +100,39 @@ function isDenied({ denied, request }: PinsetCommand, given: LoggedRequest): boo
 
 /** A recursive request must not become direct, because it would release all blocks except the first. */
 function checkMode({ given, replaced }: IncomingRequest): Failure | undefined {
-  return given.mode === 'direct' && replaced?.mode === 'recursive' ? refused(REFUSALS.recursiveToDirect) : undefined
+  return given.mode === 'direct' && replaced?.mode === 'recursive' ? refusedBy('recursive-to-direct') : undefined
 }
 
 /** A pin has one visibility. So a public first block must not publish the private blocks below it. */
 function checkVisibility({ given, row, replaced }: IncomingRequest): Failure | undefined {
-  if (row !== undefined && publishesMore(given, row, replaced)) return refused(REFUSALS.publishesMore)
-  if (row !== undefined && publishesPart(given, row)) return refused(REFUSALS.publishesPart)
+  if (row !== undefined && publishesMore(given, row, replaced)) return refusedBy('publishes-more')
+  if (row !== undefined && publishesPart(given, row)) return refusedBy('publishes-part')
   return undefined
 }
 
 /** A shard has no shards of its own. */
 function checkNestedShards({ row, command }: IncomingRequest): Failure | undefined {
   if (command.shards === undefined || row === undefined) return undefined
-  return row.requests.some(({ owner }) => owner === SHARD_OWNER) ? refused(REFUSALS.isShard) : undefined
+  return row.requests.some(({ owner }) => owner === SHARD_OWNER) ? refusedBy('is-shard') : undefined
 }
 
 /** A new row always fits, because its request has fitted into a command. */
 function checkRowSize({ request, row, next }: PlannedChange): Failure | undefined {
-  return row !== undefined && isTooLarge(row, next, request) ? refused(REFUSALS.tooManyRequests) : undefined
+  return row !== undefined && isTooLarge(row, next, request) ? refusedBy('too-many-requests') : undefined
 }
 
 function checkQuota({ request, before, after, rows }: PlannedChange): Failure | undefined {
-  const reason = findQuotaRefusal(rows, request.owner, before, after)
-  return reason === null ? undefined : refused(reason)
+  return findQuotaRefusal(rows, request.owner, before, after)
 }
 
 /** A sharded pin names no peers, no shard is itself sharded, and the row of each shard has room. */
 function checkShardRows({ after, shardChanges: changes }: PlannedChange): Failure | undefined {
   if (after.pin.placement.kind !== 'shards') return undefined
-  if (after.pin.userAllocations.length > 0) return refused(REFUSALS.shardsOnNamedPeers)
-  if (changes.some(({ row }) => row?.shards !== undefined)) return refused(REFUSALS.changedMeanwhile)
+  if (after.pin.userAllocations.length > 0) return refusedBy('shards-on-named-peers')
+  if (changes.some(({ row }) => row?.shards !== undefined)) return refusedBy('changed-meanwhile')
 
   const overflows = changes.some(({ row, next }) => row && isTooLarge(row, { ...row, ...next }, { owner: ADMIN_OWNER }))
-  return overflows ? refused(REFUSALS.tooManyRequests) : undefined
+  return overflows ? refusedBy('too-many-requests') : undefined
 }
 
 /** A sharded pin may ask only for copies that its shards will get. */
@@ -141,8 +140,8 @@ function checkShardCopies({ before, after, shardChanges: changes }: PlannedChang
   if (after.pin.placement.kind !== 'shards') return undefined
 
   const wasSpread = before?.pin.placement.kind === 'shards' && before.pin.replicationFactorMax !== ALL_PEERS
-  if (wasSpread && after.pin.replicationFactorMax === ALL_PEERS) return refused(REFUSALS.shardsEverywhere)
+  if (wasSpread && after.pin.replicationFactorMax === ALL_PEERS) return refusedBy('shards-everywhere')
 
   const needsMore = after.pin.replicationFactorMin > (before?.pin.replicationFactorMin ?? 0)
-  return needsMore && changes.some(lacksPeers) ? refused(REFUSALS.shardsLackPeers) : undefined
+  return needsMore && changes.some(lacksPeers) ? refusedBy('shards-lack-peers') : undefined
 }

@@ -16,6 +16,7 @@ import type { CID } from 'multiformats/cid'
 import type { PinsetCommand } from '../codec/command-codec.ts'
 import { encodeRequest, type SizedRequest } from '../codec/pin-codec.ts'
 import type { LoggedRequest, LoggedUpdate, Removal, Rename } from '../codec/pin-codec.ts'
+import { refusedBy } from '../codec/refusals.ts'
 import { NameWriter } from './name-table.ts'
 import { countUsage, nextCreatedMs } from './owner-table.ts'
 import { CHANGE_CHECKS, findFailure, REQUEST_CHECKS } from './pin-checks.ts'
@@ -23,7 +24,6 @@ import { listIndexKeys } from './pin-index.ts'
 import { decodePinRow, encodePinRow, isTooLarge } from './pin-row-codec.ts'
 import { type PinRow, recordOfRow, replacedBy, requestToStore, selectedBy } from './pin-row.ts'
 import { withoutRequests, withProvenance, withRequest, withShards, withUpdate } from './pin-row.ts'
-import { REFUSALS, refused } from './refusals.ts'
 import { chooseShards, planShardChanges, type ShardChange } from './shard-rows.ts'
 import { countPin, noteShardChange } from './totals.ts'
 import { VersionCounter } from './version-counter.ts'
@@ -122,7 +122,7 @@ export class PinWriter {
 
   /** Gives the versions with these CIDs another name: all of them, or none. */
   rename({ owner, name, to, cids }: Rename): ChangeOutcome {
-    if (owner === SHARD_OWNER) return refused(REFUSALS.isShard)
+    if (owner === SHARD_OWNER) return refusedBy('is-shard')
 
     const isMoved = (request: StoredRequest): boolean => request.owner === owner && request.name === name
     const rows = cids.flatMap((cid) => this.get(cid) ?? []).filter(({ requests }) => requests.some(isMoved))
@@ -138,9 +138,9 @@ export class PinWriter {
       row,
       next: this.#withIndexes(row, { ...row, requests: row.requests.map(renamed) }),
     }))
-    if (changes.some(({ row, next }) => isTooLarge(row, next, { owner }))) return refused(REFUSALS.tooManyRequests)
+    if (changes.some(({ row, next }) => isTooLarge(row, next, { owner }))) return refusedBy('too-many-requests')
     if (moved.some((request) => replacedBy(renamed(request), this.get(request.cid)))) {
-      return refused(REFUSALS.changedMeanwhile)
+      return refusedBy('changed-meanwhile')
     }
 
     for (const { row, next } of changes) {

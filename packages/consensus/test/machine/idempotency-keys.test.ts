@@ -62,7 +62,7 @@ describe('idempotency keys', () => {
     const machine = bench()
     machine.run(pinOp(1, envelope(1, { idempotency: idempotency(1) })))
     expect(machine.run(pinOp(2, envelope(2, { idempotency: idempotency(1, START_MS, 2) })))).toMatchObject([
-      { kind: 'refused', reason: expect.stringContaining('another request') },
+      { kind: 'refused', code: 'key-of-another-request', reason: expect.stringContaining('another request') },
     ])
     expect(record(machine, 2)).toBeNull()
   })

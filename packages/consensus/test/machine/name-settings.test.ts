@@ -1,4 +1,4 @@
-import { NAME_CONFLICT, NO_SETTINGS } from '@pinset/interface'
+import { NO_SETTINGS } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { bench, type MachineBench, record, tables } from '../fakes/machine-bench.ts'
@@ -37,7 +37,7 @@ describe('a name with settings', () => {
     const published = pinOp(1, next(), { ...SITE, visibility: 'public' })
     const conflict = { kind: 'conflict' }
     expect(machine.run(stale, pinOp(3, next(), SITE), published)).toMatchObject([conflict, conflict, conflict])
-    expect(machine.run(listed(4))).toMatchObject([{ refused: [{ reason: NAME_CONFLICT }] }])
+    expect(machine.run(listed(4))).toMatchObject([{ refused: [{ code: 'name-conflict' }] }])
     expect(machine.run(decided(machine, 2))).toMatchObject([{ kind: 'pinned' }])
   })
 

@@ -11,6 +11,7 @@ function list(serial: number, ifModifiedIndex: number | null, numbers: readonly 
 
 const refusalOf = (number: number): object => ({
   cid: cidOf(number),
+  code: 'changed-meanwhile',
   reason: 'somebody else has changed this pin meanwhile',
 })
 

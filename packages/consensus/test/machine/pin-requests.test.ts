@@ -4,7 +4,6 @@ import { requestIdOf } from '@pinset/model'
 import { describe, expect, it } from 'vitest'
 
 import type { LoggedRequest, LoggedUpdate } from '../../src/codec/pin-codec.ts'
-import { REFUSALS } from '../../src/machine/refusals.ts'
 import { bench, type MachineBench, record, usage } from '../fakes/machine-bench.ts'
 import { cidOf, envelope, type Operation, peer, pinOp, START_MS, unpinOp } from '../fakes/samples.ts'
 
@@ -99,7 +98,7 @@ describe('the requests for one CID', () => {
     const large = { owner: 'alice', metadata: { text: 'x'.repeat(1000) } }
     const count = Math.ceil(REQUEST_LIMITS.maxBytesPerCidAndOwner / 1000)
     const outcomes = machine.run(...Array.from({ length: count }, (_, at) => add(at + 1, large, { isNew: true })))
-    expect(outcomes.at(-1)).toEqual({ kind: 'refused', reason: REFUSALS.tooManyRequests })
+    expect(outcomes.at(-1)).toMatchObject({ kind: 'refused', code: 'too-many-requests' })
     const others = machine.run(add(100, { ...large, owner: 'bob' }), add(101, { owner: 'alice' }))
     expect(others).toMatchObject([{ changed: true }, { changed: true }])
   })

@@ -6,7 +6,6 @@ import { describe, expect, it } from 'vitest'
 import { LOG_LIMITS } from '../../../replica/src/codec/limits.ts'
 import { commandCodec } from '../../src/codec/command-codec.ts'
 import { type LoggedRequest, shardToRequest } from '../../src/codec/pin-codec.ts'
-import { REFUSALS } from '../../src/machine/refusals.ts'
 import { bench, type MachineBench, record, usage } from '../fakes/machine-bench.ts'
 import { cidOf, envelope, idempotency, type Operation, peer, pinOp, unpinOp } from '../fakes/samples.ts'
 
@@ -117,18 +116,18 @@ describe('the shards of a pin', () => {
   })
 
   it.each([
-    ['a request of their owner', pin(OWN, { owner: SHARD_OWNER }), REFUSALS.isShard],
-    ['shards for a shard', sharded(pin(OWN), [NEXT_TOP, SHARED]), REFUSALS.isShard],
-    ['a root as a shard', sharded(pin(NEXT_ROOT), [NEXT_TOP, ROOT]), REFUSALS.changedMeanwhile],
-    ['named peers', pin(ROOT, { userAllocations: [b] }), REFUSALS.shardsOnNamedPeers],
-    ['all peers', pin(ROOT, copies(-1)), REFUSALS.shardsEverywhere],
-    ['more copies without peers', pin(ROOT, copies(2)), REFUSALS.shardsLackPeers],
-  ])('stay as they are after the refusal of %s', (_, operation, reason) => {
+    ['a request of their owner', pin(OWN, { owner: SHARD_OWNER }), 'is-shard'],
+    ['shards for a shard', sharded(pin(OWN), [NEXT_TOP, SHARED]), 'is-shard'],
+    ['a root as a shard', sharded(pin(NEXT_ROOT), [NEXT_TOP, ROOT]), 'changed-meanwhile'],
+    ['named peers', pin(ROOT, { userAllocations: [b] }), 'shards-on-named-peers'],
+    ['all peers', pin(ROOT, copies(-1)), 'shards-everywhere'],
+    ['more copies without peers', pin(ROOT, copies(2)), 'shards-lack-peers'],
+  ])('stay as they are after the refusal of %s', (_, operation, code) => {
     const machine = benchWithRoot()
     const readRows = () => [ROOT, TOP, OWN, SHARED, NEXT_ROOT, NEXT_TOP].map((each) => record(machine, each))
     const before = readRows()
 
-    expect(machine.run(operation)).toMatchObject([{ kind: 'refused', reason }])
+    expect(machine.run(operation)).toMatchObject([{ kind: 'refused', code }])
     expect(readRows()).toEqual(before)
   })
 

@@ -72,9 +72,6 @@ export interface NameConditions {
   readonly numbering?: 'exclusive' | 'concurrent' | undefined
 }
 
-/** The reason with which `logPins` refuses a request that `NameConditions` does not allow. */
-export const NAME_CONFLICT = 'the name has settings, or has changed meanwhile'
-
 /** One atomic step of a rename: moves some versions from `name` to the name `to`. */
 export interface RenameStep extends OwnedName {
   readonly to: string

@@ -179,12 +179,6 @@ export interface AllocationSum extends SizeSum {
   readonly pins: number
 }
 
-/** The reasons of a `RefusedOutcome` that a quota has caused. */
-export const QUOTA_REFUSALS = Object.freeze({
-  pins: 'the owner has as many pins as the quota allows; remove pins, or ask an administrator for a higher quota',
-  bytes: 'the pin does not fit into the quota of its owner; remove pins, or ask an administrator for a higher quota',
-})
-
 /** Size limits for pin requests. All requests for one CID are stored in one row of the state, so they share a limit. */
 export const REQUEST_LIMITS = Object.freeze({
   maxSourceBytes: 1024,

@@ -16,7 +16,7 @@ import type { Users } from '../user.ts'
 import type { ClusterVisibility, Visibility } from '../visibility.ts'
 import type { AddSource } from './add-source.ts'
 import type { ClusterStatus } from './cluster-status.ts'
-import type { Consensus, PinOutcome, UnpinOutcome } from './consensus.ts'
+import { type Consensus, type PinOutcome, type RefusalCode, type UnpinOutcome } from './consensus.ts'
 import type { IpfsGarbage } from './ipfs/connector.ts'
 import type { IpfsContent } from './ipfs/content.ts'
 import type { IpfsVerification } from './ipfs/copies.ts'
@@ -241,8 +241,8 @@ export interface PinManyProgress<Request extends ListedPin = ListedPin> {
    * list.
    */
   readonly revision: number
-  /** Requests that were refused since the last report. */
-  readonly refused: readonly { readonly request: Request; readonly reason: string }[]
+  /** Requests that were refused since the last report. Only refusals by the state machine have a `code`. */
+  readonly refused: readonly { readonly request: Request; readonly code?: RefusalCode; readonly reason: string }[]
   /** Only with `dryRun`: the changes since the last report. */
   readonly changes?: readonly ListedChange[]
   /** Only with `cids`: the accepted pins since the last report, also those that the pinset had already. */

@@ -38,10 +38,40 @@ export interface ExpiredOutcome {
   readonly kind: 'expired'
 }
 
-/** The state of the pinset does not allow the operation. It changed nothing. */
-export interface RefusedOutcome {
-  readonly kind: 'refused'
+/** Says which rule has refused an operation. Codes never change. */
+export type RefusalCode =
+  // The request contradicts the pin.
+  | 'recursive-to-direct'
+  | 'publishes-more'
+  | 'publishes-part'
+  // Shards.
+  | 'is-shard'
+  | 'shards-everywhere'
+  | 'shards-on-named-peers'
+  | 'shards-lack-peers'
+  // Limits and deny rules.
+  | 'too-many-requests'
+  | 'pin-quota'
+  | 'byte-quota'
+  | 'denied'
+  // The conditions of a list or a rename.
+  | 'changed-meanwhile'
+  | 'name-conflict'
+  // Idempotency keys.
+  | 'key-of-another-request'
+  | 'key-ahead'
+  // An extension has refused its own command.
+  | 'extension'
+
+/** Why an operation was refused. Decide by the `code`, and show the `reason` to people. */
+export interface Refusal {
+  readonly code: RefusalCode
   readonly reason: string
+}
+
+/** The state of the pinset does not allow the operation. It changed nothing. */
+export interface RefusedOutcome extends Refusal {
+  readonly kind: 'refused'
 }
 
 /** The outcome of a command that has no result of its own. */
@@ -75,7 +105,7 @@ export type UnpinOutcome =
 /** All pins were recorded or removed, except the refused ones. */
 export interface PinManyOutcome {
   readonly kind: 'pinned-many'
-  readonly refused: readonly { readonly cid: CID; readonly reason: string }[]
+  readonly refused: readonly (Refusal & { readonly cid: CID })[]
 }
 
 /** The records of some CIDs at one revision. */

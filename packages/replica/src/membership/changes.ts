@@ -31,7 +31,7 @@ import type { MemberClocks } from './member-clocks.ts'
 import { encodeChange, type MembershipDecision, nextMembership } from './next-membership.ts'
 import { withPeerId } from './peer-address.ts'
 import { checkMembersKnow, whyNeeded } from './quorum.ts'
-import { type Refusal } from './refusal.ts'
+import { type MembershipRefusal } from './refusal.ts'
 import { votersOf } from './voters.ts'
 import { nextVouchers, voucherText } from './vouchers.ts'
 
@@ -256,7 +256,7 @@ export class MembershipChanges {
   }
 }
 
-function refusalError({ why, reason, diagnosis }: Refusal, advise: Advise | undefined): Error {
+function refusalError({ why, reason, diagnosis }: MembershipRefusal, advise: Advise | undefined): Error {
   const message = diagnosis === undefined ? reason : explain(reason, diagnosis, advise)
   if (why === 'unknown-peer' || why === 'unknown-invitation') return new NotFoundError(message, { diagnosis })
   return why === 'invalid' ? new InvalidRequestError(message, { diagnosis }) : new RefusedError(message, { diagnosis })

@@ -12,11 +12,11 @@ import { hash } from 'node:crypto'
 
 import { bytesEqual } from '../codec/fields.ts'
 import type { AddPeer } from '../codec/membership-change.ts'
-import { type Refusal, refused } from './refusal.ts'
+import { type MembershipRefusal, refused } from './refusal.ts'
 
 export type Admission =
   | { readonly kind: 'admitted'; readonly next: Membership; readonly settings: MemberSettings }
-  | Refusal
+  | MembershipRefusal
 
 /**
  * Let a peer in that is not a member.
@@ -100,7 +100,7 @@ export function revokeUnnamedInvitations(current: Membership): Membership {
   return { ...current, invitations: current.invitations.filter(({ name }) => name !== '') }
 }
 
-function ended(how: string): Refusal {
+function ended(how: string): MembershipRefusal {
   return refused('not-invited', `this invitation ${how}`, { code: 'invitation-ended' })
 }
 

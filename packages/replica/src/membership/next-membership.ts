@@ -34,7 +34,7 @@ import { isLastVoter } from '../driver/peerset.ts'
 import { clusterIdOf } from '../state/digests.ts'
 import { admit, revokeUnnamedInvitations, withoutReturning } from './invitations.ts'
 import { nextSettings } from './next-settings.ts'
-import { type Refusal, refused } from './refusal.ts'
+import { type MembershipRefusal, refused } from './refusal.ts'
 import { predecessorOf, withSuccessor } from './replacement.ts'
 import { canDemote, canPromote, mayVote } from './voters.ts'
 
@@ -49,7 +49,7 @@ export type MembershipDecision =
       readonly isReplacement: boolean
     }
   | { readonly kind: 'unchanged' }
-  | Refusal
+  | MembershipRefusal
 
 type IsRunning = (peer: PeerId) => boolean
 
@@ -263,8 +263,8 @@ function removed(
 }
 
 /** Refuses a record that does not fit into an entry. */
-function checkNewcomer({ peerId, storageId, name, addresses }: Newcomer): Refusal | null {
-  const invalid = (reason: string): Refusal => refused('invalid', reason)
+function checkNewcomer({ peerId, storageId, name, addresses }: Newcomer): MembershipRefusal | null {
+  const invalid = (reason: string): MembershipRefusal => refused('invalid', reason)
   if (storageId.length === 0) return invalid(`${peerId} named no database`)
   if (Buffer.byteLength(name) > LOG_LIMITS.maxMemberNameBytes) {
     return invalid(`the name of ${peerId} is longer than ${LOG_LIMITS.maxMemberNameBytes} bytes`)

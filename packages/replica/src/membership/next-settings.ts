@@ -3,12 +3,12 @@ import { INVITATION_LIMITS, type Membership, type SettingsChange, type StoredInv
 
 import { bytesEqual } from '../codec/fields.ts'
 import { addInvitation, removeInvitation } from './invitations.ts'
-import { type Refusal, refused } from './refusal.ts'
+import { type MembershipRefusal, refused } from './refusal.ts'
 
 type SettingsDecision =
   | { readonly kind: 'changed'; readonly next: Membership }
   | { readonly kind: 'unchanged' }
-  | Refusal
+  | MembershipRefusal
 
 /** @param passedMs - this time has certainly passed, in Unix milliseconds. */
 export function nextSettings(current: Membership, change: SettingsChange, passedMs: number): SettingsDecision {

@@ -1,7 +1,7 @@
 import type { Diagnosis } from '@pinset/interface'
 
 /** The membership stays as it is, and the same change would be refused again. */
-export interface Refusal {
+export interface MembershipRefusal {
   readonly kind: 'refused'
   /** Decides the class of the caller's error. */
   readonly why:
@@ -18,6 +18,6 @@ export interface Refusal {
   readonly diagnosis: Diagnosis | undefined
 }
 
-export function refused(why: Refusal['why'], reason: string, diagnosis?: Diagnosis): Refusal {
+export function refused(why: MembershipRefusal['why'], reason: string, diagnosis?: Diagnosis): MembershipRefusal {
   return { kind: 'refused', why, reason, diagnosis }
 }

@@ -20,9 +20,15 @@ import type { PrepareContext, Rows, Table } from '../state-machine.ts'
 
 const CLOCK_STEP_MS = 60_000
 
-export const KEY_REFUSALS = Object.freeze({
-  keyOfAnotherRequest: 'the idempotency key was used for another request; make a new key for each request',
-  keyAhead: 'the time in the idempotency key is more than 5 minutes ahead of the cluster; set the clock of the client',
+const KEY_OF_ANOTHER_REQUEST = Object.freeze({
+  kind: 'refused',
+  code: 'key-of-another-request',
+  reason: 'the idempotency key was used for another request; make a new key for each request',
+})
+const KEY_AHEAD = Object.freeze({
+  kind: 'refused',
+  code: 'key-ahead',
+  reason: 'the time in the idempotency key is more than 5 minutes ahead of the cluster; set the clock of the client',
 })
 
 /** state.proto describes the fields. */
@@ -37,7 +43,8 @@ type KeyUse<Outcome> =
   | { readonly kind: 'new' }
   | { readonly kind: 'known'; readonly outcome: Outcome; readonly revision: number }
   | { readonly kind: 'expired' }
-  | { readonly kind: 'refused'; readonly reason: string }
+  | typeof KEY_OF_ANOTHER_REQUEST
+  | typeof KEY_AHEAD
 
 const expiryRow = createCodec('expiry row', pb.ExpiryRow, z.object({ dueMs: timeMs, key: idempotencyKey }))
 
@@ -109,16 +116,12 @@ export class IdempotencyKeys<Outcome> {
     const row = rows.get(this.keys, key)
     if (row !== undefined && agingMs(queue) < row.dueMs) {
       const isSame = bytesEqual(row.fingerprint, fingerprint)
-      return isSame
-        ? { kind: 'known', outcome: row.outcome, revision: row.revision }
-        : { kind: 'refused', reason: KEY_REFUSALS.keyOfAnotherRequest }
+      return isSame ? { kind: 'known', outcome: row.outcome, revision: row.revision } : KEY_OF_ANOTHER_REQUEST
     }
 
     const keyTimeMs = idempotencyKeyTimeMs(key)
     if (keyTimeMs + IDEMPOTENCY_LIMITS.keptMs <= queue.timeMs) return { kind: 'expired' }
-    return keyTimeMs > queue.timeMs + IDEMPOTENCY_LIMITS.maxAheadMs
-      ? { kind: 'refused', reason: KEY_REFUSALS.keyAhead }
-      : { kind: 'new' }
+    return keyTimeMs > queue.timeMs + IDEMPOTENCY_LIMITS.maxAheadMs ? KEY_AHEAD : { kind: 'new' }
   }
 
   /** Remember the outcome of a request whose key is new. */

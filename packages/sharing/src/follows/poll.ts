@@ -7,7 +7,7 @@ import {
   type OwnerUsage,
   type PinRecord,
   type PinRequest,
-  QUOTA_REFUSALS,
+  type RefusalCode,
   RefusedError,
   SourceError,
   type StoredRequest,
@@ -33,9 +33,10 @@ const PAGE_ROWS = 1000
 /** The text of a problem has a limit, so a long path must leave room for the reason. */
 const MAX_SHOWN_PATH_CHARACTERS = 150
 
-const REASONS = new Map<string, string>([
-  [QUOTA_REFUSALS.pins, OVER_PINS],
-  [QUOTA_REFUSALS.bytes, OVER_BYTES],
+/** The quota of a follow has other options than the quota of a user. */
+const REASONS = new Map<RefusalCode | undefined, string>([
+  ['pin-quota', OVER_PINS],
+  ['byte-quota', OVER_BYTES],
 ])
 const MAY_HAVE_LOST_CONTENT =
   'the source was restored or replaced, or went back, or an earlier follow has left pins, so nothing is removed. Copy back what the source lacks, or accept the loss: repeat `pinset follow` with --replace'
@@ -91,7 +92,7 @@ export class Poll {
   /** Notes the failure of one pin. The poll goes on. */
   skip(pin: CID | string, reason: string): void {
     this.#skipped += 1
-    this.#firstSkipped ??= `${pin.toString().slice(0, MAX_SHOWN_PATH_CHARACTERS)}: ${REASONS.get(reason) ?? reason}`
+    this.#firstSkipped ??= `${pin.toString().slice(0, MAX_SHOWN_PATH_CHARACTERS)}: ${reason}`
   }
 
   /** Records the requests in the pinset. Returns the refused requests, which count as skipped. */
@@ -100,8 +101,8 @@ export class Poll {
     // An administrator may have given settings to a name of the list.
     const options = { isFeature: true, merge: true, signal: this.signal }
     for await (const { refused } of this.peer.cluster.pinMany(requests, options)) {
-      for (const { request, reason } of refused) {
-        this.skip(request.cid, reason)
+      for (const { request, code, reason } of refused) {
+        this.skip(request.cid, REASONS.get(code) ?? reason)
         all.push(request)
       }
     }

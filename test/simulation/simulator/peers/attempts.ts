@@ -6,7 +6,6 @@
 import type { Consensus, PinLog, PinOptions, PinRecord, PinRequest, WriteOptions } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
-import { REFUSALS } from '../../../../packages/consensus/src/machine/refusals.ts'
 import type { Reply, Call } from '../../linearizability/history.ts'
 import { Violation } from '../invariants/violation.ts'
 import type { SimulatedPeer } from './peer.ts'
@@ -126,12 +125,12 @@ function judge(
     case 'expired':
       return { kind: 'nothing', detail: 'expired' }
     case 'refused': {
-      const { reason } = outcome
-      if (reason === REFUSALS.recursiveToDirect) {
+      const { code, reason } = outcome
+      if (code === 'recursive-to-direct') {
         return responded({ kind: 'refused', revision })
       }
       // This refusal does not look at whether an earlier attempt has had an effect.
-      if (reason !== REFUSALS.keyAhead) {
+      if (code !== 'key-ahead') {
         throw new Violation('own answer', `refused at ${revision}: ${reason}`)
       }
       return { kind: 'nothing', detail: `refused: ${reason}` }
