@@ -3,16 +3,8 @@
  * part of the pinset, a round lists all pins instead, which costs much less for each pin.
  */
 import { PIN_STATUS } from '@pinset/endpoints'
-import { type GlobalPinInfo, NO_ERROR, UNNAMED } from '@pinset/interface'
-import {
-  CHECK_THE_CID,
-  cidText,
-  countCopies,
-  countProgress,
-  countText,
-  isAllocatedTo,
-  ROUTING_IS_OFF,
-} from '@pinset/model'
+import { type GlobalPinInfo, NO_ERROR, type PinInfo, UNNAMED } from '@pinset/interface'
+import { cidText, countCopies, countProgress, countText, isAllocatedTo } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -233,7 +225,7 @@ class ListWait {
     const mayFitLater = info.allocations.length > 0 && lacking.some(({ errorCode }) => errorCode === 'ERR_NO_SPACE')
     const hasFailed = isRemoved || (!mayFitLater && lacking.every(({ error }) => error !== NO_ERROR))
 
-    const errors = new Set(lacking.map(({ error }) => withListAdvice(error)))
+    const errors = new Set(lacking.map(withListAdvice))
     // Without any copy, all peers usually have the same problem.
     const problems = copies === 0 ? [...errors].filter(Boolean).sort() : problemsOf(info)
     const reason = isRemoved ? 'the pin was removed' : problems.join('; ') || 'the peers still fetch it'
@@ -272,7 +264,9 @@ function* splitCids(cids: Iterable<string>): Generator<readonly string[]> {
 }
 
 /** The usual advice is for a single CID that a person has typed. */
-function withListAdvice(error: string): string {
+function withListAdvice({ error, diagnosis }: PinInfo): string {
   const advice = 'Name a source with --origin'
-  return error.replace(CHECK_THE_CID, advice).replace(ROUTING_IS_OFF, `${advice}, because ipfs.routing is off`)
+  if (diagnosis?.code === 'unknown-content') return `${diagnosis.fact}. ${advice}`
+  if (diagnosis?.code === 'routing-off') return `${diagnosis.fact}. ${advice}, because ipfs.routing is off`
+  return error
 }

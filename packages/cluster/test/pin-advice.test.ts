@@ -23,4 +23,15 @@ describe('the advice for content that does not arrive', () => {
     expect(error).toContain(advice)
     expect(error.replace(advice, '')).not.toMatch(/--origin|--public/u)
   })
+
+  it.each([
+    [false, 'unknown-content'],
+    [true, 'routing-off'],
+  ])('has a code, so that a client can replace it (routing is off: %s)', (needsRouting, code) => {
+    const peers: readonly Partial<PinInfo>[] = [WAITING]
+    const pin: Partial<GlobalPinInfo> = { origins: [], needsRouting }
+    const [peer] = withAdvice({ ...pin, peers } as GlobalPinInfo, { isLocal: false }).peers
+
+    expect(peer?.diagnosis).toEqual({ code, fact: 'no data has come yet' })
+  })
 })

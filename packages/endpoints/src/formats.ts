@@ -219,6 +219,8 @@ const STATUS_ON_PEER = renamed({
   error: text,
   /** Addition: the kind of `error`. A newer peer may have other codes. */
   error_code: optional(text),
+  /** Addition: see `PinInfo.diagnosis`. */
+  diagnosis: optional(z.object({ code: text, fact: text })),
   attempt_count: z.prefault(integer, 0),
   priority_pin: z.prefault(z.boolean(), false),
   /** Addition: only while content is being fetched. */
@@ -287,6 +289,7 @@ function statusToJson(info: PinInfo): unknown {
     timestamp: timeToText(info.timestampMs),
     error: info.error,
     error_code: info.errorCode,
+    diagnosis: info.diagnosis,
     attempt_count: info.attemptCount,
     priority_pin: info.priorityPin,
     progress: progress && PROGRESS.write(progress),

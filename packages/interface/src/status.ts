@@ -173,6 +173,11 @@ export interface PinInfo {
   readonly error: string
   /** Missing if the error has no code. A newer peer may have further codes. */
   readonly errorCode?: PinErrorCode | (string & {})
+  /**
+   * Only if nobody is known to have the content: lets a client give its own advice. `fact` is `error` without the
+   * advice. A newer peer may have further codes.
+   */
+  readonly diagnosis?: { readonly code: 'unknown-content' | 'routing-off' | (string & {}); readonly fact: string }
   readonly attemptCount: number
   /** Always false. The field exists because IPFS Cluster has it. */
   readonly priorityPin: boolean

@@ -9,6 +9,9 @@ import { OVER_QUOTA } from '@pinset/tracker'
 
 const ADD_AGAIN = 'add the same files again with `pinset add`'
 
+/** Advice that a client may replace has a code; see `PinInfo.diagnosis`. */
+type Advice = string | { readonly code: 'unknown-content' | 'routing-off'; readonly text: string }
+
 interface AdviceOptions {
   /** The other members were not asked. */
   readonly isLocal: boolean
@@ -29,7 +32,11 @@ export function withAdvice(
   const members = info.peers.filter(({ peerId }) => !removed.includes(peerId))
   const peers = info.peers.map((peer) => {
     const advice = chooseAdvice(peer, { ...info, peers: members }, isLocal)
-    return advice === undefined ? peer : { ...peer, error: `${peer.error.replace(/\.$/u, '')}. ${advice}` }
+    if (advice === undefined) return peer
+
+    const fact = peer.error.replace(/\.$/u, '')
+    if (typeof advice === 'string') return { ...peer, error: `${fact}. ${advice}` }
+    return { ...peer, error: `${fact}. ${advice.text}`, diagnosis: { code: advice.code, fact } }
   })
   return { ...info, peers }
 }
@@ -45,7 +52,7 @@ function needsSearch({ cid, peers, visibility, origins, bytes }: GlobalPinInfo):
   return !hasArrived && peers.some(isWaiting)
 }
 
-function chooseAdvice(peer: PinInfo, info: GlobalPinInfo, isLocal: boolean): string | undefined {
+function chooseAdvice(peer: PinInfo, info: GlobalPinInfo, isLocal: boolean): Advice | undefined {
   if (peer.errorCode === 'ERR_NO_SPACE') return '`pinset recover` tries again at once.'
   if (peer.errorCode !== 'ERR_NOT_ARRIVED') return undefined
   if (isLocal) return 'The status on all peers says what to do.'
@@ -66,5 +73,6 @@ function chooseAdvice(peer: PinInfo, info: GlobalPinInfo, isLocal: boolean): str
   if (visibility === 'private') return `The pin is private, and no peer has a complete copy; ${ADD_AGAIN}.`
   if (origins.length > 0 && !isLost) return 'Check that the origins of the pin are running, and have this CID.'
   if (wasStored) return `No peer has a complete copy; ${ADD_AGAIN}.`
-  return info.needsRouting === true ? ROUTING_IS_OFF : CHECK_THE_CID
+  if (info.needsRouting === true) return { code: 'routing-off', text: ROUTING_IS_OFF }
+  return { code: 'unknown-content', text: CHECK_THE_CID }
 }

@@ -19,7 +19,7 @@ export interface NameSettings {
   readonly visibility?: Visibility | undefined
   /** How many complete versions stay when a new one is added, or `KEEP_ALL`. */
   readonly keep: number
-  /** The folder that was added, as `host:/absolute/path`. Empty: not known. */
+  /** Where the versions come from: a folder, as `host:/absolute/path`, or an address. Empty: not known. */
   readonly source: string
   /** The replication factors for new versions. Each may be `ALL_PEERS` or `DEFAULT_FACTOR`. */
   readonly replicationFactorMin: number
