@@ -2,6 +2,7 @@
 import { noVersion } from '@pinset/catalog'
 import {
   type AbortOptions,
+  type Cluster,
   type Consensus,
   DEFAULT_PIN_OPTIONS,
   type ListedRequest,
@@ -10,15 +11,21 @@ import {
   RefusedError,
 } from '@pinset/interface'
 import { listRequests } from '@pinset/model'
+import type { VisibilityGate } from '@pinset/privacy'
 
-import type { PeerParts } from '../feature.ts'
 import { isWhole } from './served-versions.ts'
+
+interface Components {
+  readonly consensus: Pick<Consensus, 'state'>
+  readonly cluster: Pick<Cluster, 'changeRequest'>
+  readonly gate: Pick<VisibilityGate, 'admit'>
+}
 
 interface NameToPublish extends OwnedName, Pick<PinOptions, 'allowSecrets'> {}
 
 /** Throws what `makePublic` would throw now, and changes nothing. */
 export async function checkPublishable(
-  { consensus, gate }: Pick<PeerParts, 'consensus' | 'gate'>,
+  { consensus, gate }: Pick<Components, 'consensus' | 'gate'>,
   { owner, name, allowSecrets }: NameToPublish,
   options: AbortOptions,
 ): Promise<void> {
@@ -35,7 +42,7 @@ export async function checkPublishable(
  * @throws {RefusedError} when the name has no complete version, or a version must not become public.
  */
 export async function makePublic(
-  { consensus, cluster }: Pick<PeerParts, 'cluster' | 'consensus'>,
+  { consensus, cluster }: Pick<Components, 'cluster' | 'consensus'>,
   { allowSecrets, ...name }: NameToPublish,
   options: AbortOptions,
 ): Promise<number | undefined> {
