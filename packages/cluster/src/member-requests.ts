@@ -96,7 +96,7 @@ export function handleMemberRequests(components: RequestComponents, init: Cluste
     rpc.handle(RETRY, ({ cids, dryRun }, { signal }) => tracker.retry(cids, dryRun, signal)),
     rpc.handle(COLLECT_GARBAGE, async (_, { signal }) => {
       await components.pool.parts.releaseIdle()
-      return await tracker.guardCollection((options) => ipfs.collectGarbage(options), signal)
+      return await tracker.collectGarbage(signal)
     }),
     rpc.handle(VERIFY_STORE, async (cids, { signal }) => {
       const stored = await findStoredCids(consensus, cids, { signal })

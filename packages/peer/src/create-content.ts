@@ -1,7 +1,7 @@
 /** Wires the parts that make the IPFS node keep the pinset, and that decide who may read its content. */
 import { findRemovedSizes } from '@pinset/catalog'
 import { OFF } from '@pinset/config'
-import type { Rpc, Startable } from '@pinset/interface'
+import type { IpfsWithoutCollection, Rpc, Startable } from '@pinset/interface'
 import { BuiltInConnector, KuboConnector } from '@pinset/ipfs-connector'
 import { IpfsConnections, IpfsWatch, type MemberReports, watchSiblings } from '@pinset/members'
 import { isAllocatedTo, parseDuration } from '@pinset/model'
@@ -32,7 +32,7 @@ interface ContentComponents extends TunnelParts {
 }
 
 export interface Content {
-  readonly ipfs: BuiltInConnector | KuboConnector
+  readonly ipfs: IpfsWithoutCollection
   readonly poolContent: PoolContent
   readonly watch: IpfsWatch
   readonly ipfsConnections: IpfsConnections

@@ -2,6 +2,7 @@
 import {
   type CollectGarbageOptions,
   type FoundPins,
+  type IpfsGarbage,
   isErrno,
   OnHoldError,
   type Pin,
@@ -504,6 +505,11 @@ export class PinTracker implements Startable {
   /** Reads and repairs the copies of these pins, or of all pins. The statuses show the result. May take hours. */
   async verify(cids: readonly CID[], signal: AbortSignal): Promise<PeerContentCheck> {
     return await this.#parts.verifier.verifyAll(cids, signal)
+  }
+
+  /** Collects the garbage of the IPFS node, inside `guardCollection`. */
+  async collectGarbage(signal: AbortSignal): Promise<IpfsGarbage> {
+    return await this.guardCollection((options) => this.#parts.ipfs.collectGarbage(options), signal)
   }
 
   /**

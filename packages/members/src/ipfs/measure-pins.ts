@@ -1,8 +1,8 @@
-import type { IpfsConnector, Pin } from '@pinset/interface'
+import type { IpfsWithoutCollection, Pin } from '@pinset/interface'
 
 /** The sizes of the pins that the node stores completely. */
 export async function measurePins(
-  ipfs: IpfsConnector,
+  ipfs: IpfsWithoutCollection,
   pins: readonly Pin[],
   signal: AbortSignal,
 ): Promise<ReadonlyMap<Pin, number | undefined>> {

@@ -7,7 +7,7 @@ import { IDENTITY, RAW } from '@pinset/dag'
 import {
   type Consensus,
   type IpfsAccess,
-  type IpfsConnector,
+  type IpfsWithoutCollection,
   type Logger,
   type Pin,
   PIN_MANY_LIMITS,
@@ -27,7 +27,7 @@ import type { ProvenanceResult, PrivateContent } from './private-content.ts'
 
 export interface CopyReporterComponents {
   readonly consensus: Pick<Consensus, 'find' | 'isDiverged' | 'logUpdates'>
-  readonly ipfs: IpfsConnector
+  readonly ipfs: IpfsWithoutCollection
   /** Undefined with a Kubo, which cannot tell who has sent a block. Then the reports have only sizes. */
   readonly access?: Pick<IpfsAccess, 'fetchUnproven' | 'findUnproven' | 'markForeign' | 'permitSearch'> | undefined
   /** Only needed with `access`. */

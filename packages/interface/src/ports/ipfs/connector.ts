@@ -56,6 +56,9 @@ export interface ResolvedName {
   readonly records: readonly NameRecord[]
 }
 
+/** The IPFS node for all parts except the tracker, which alone knows when a garbage collection is safe. */
+export type IpfsWithoutCollection = Omit<IpfsConnector, 'collectGarbage' | 'ownCollections'>
+
 /**
  * Controls one IPFS node, which may also have other users.
  *

@@ -6,7 +6,7 @@ import type {
   ImportBlocks,
   ImportedBlocks,
   ImportOptions,
-  IpfsConnector,
+  IpfsWithoutCollection,
   Lease,
   StoredContent,
 } from '@pinset/interface'
@@ -19,7 +19,7 @@ import type { CID } from 'multiformats/cid'
 import { gatherBlocks, type GatherComponents } from './gather-blocks.ts'
 
 export interface ImportComponents extends GatherComponents {
-  readonly ipfs: IpfsConnector
+  readonly ipfs: IpfsWithoutCollection
   readonly privateContent: Pick<PrivateContent, 'isKeptHere'>
   readonly tracker: Pick<PinTracker, 'onNoSpace' | 'uploads'>
 }
