@@ -10,7 +10,7 @@ import type {
   Dialer,
   FeatureProblem,
   Invitations,
-  IpfsConnector,
+  IpfsWithoutCollection,
   Logger,
   PeerId,
   Rpc,
@@ -40,7 +40,7 @@ interface CoreComponents {
 
 /** The IPFS node of this peer, and the parts that watch and fill it. */
 interface NodeComponents {
-  readonly ipfs: IpfsConnector
+  readonly ipfs: IpfsWithoutCollection
   readonly watch: IpfsWatch
   readonly ipfsConnections: IpfsConnections
   readonly tracker: PinTracker

@@ -48,6 +48,7 @@ async function start(maxChanges?: number, given?: SoloConsensus) {
 
   const watch = new IpfsWatch({ ipfs, logger: silentLogger })
   const following = new NodeAccess({ consensus, ipfs, access, watch, logger: silentLogger }, maxChanges)
+  await watch.check()
   await following.start()
   return {
     consensus,
