@@ -83,13 +83,8 @@ const common = defineConfig({
     target: 'node22',
     license: { fileName: 'licenses.json' },
     rolldownOptions: {
-      // `IpfsNodeProcess` expects `main.js` in its own directory, and `SqliteThread` expects `sqlite-worker.js`.
-      input: {
-        pinset: 'dist/index.js',
-        peer: 'dist/peer.js',
-        main: '../ipfs-node/dist/main.js',
-        'sqlite-worker': '../tracker/dist/store/sqlite-worker.js',
-      },
+      // `IpfsNodeProcess` expects `main.js` in its own directory.
+      input: { pinset: 'dist/index.js', peer: 'dist/peer.js', main: '../ipfs-node/dist/main.js' },
       // Without this, shared code goes into `main.js`. See findings/rolldown-runs-other-entry.sh.
       preserveEntrySignatures: 'strict',
       // Node.js keeps the text of each file in memory, so doc comments are left out. One character beyond Latin-1 would

@@ -164,7 +164,7 @@ export const reconciliationMutants: readonly Mutant[] = [
   },
   {
     id: 'content-table-writes-after-a-failure',
-    file: 'packages/tracker/src/store/sqlite-worker.ts',
+    file: 'packages/tracker/src/store/sqlite-thread.ts',
     find: "db.exec('PRAGMA query_only = ON')",
     replace: '',
     harm: 'The cursor passes changes whose rows a full disk has undone.',

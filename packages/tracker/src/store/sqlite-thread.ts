@@ -37,12 +37,7 @@ const DISK_CODES = new Map([
   [14, 'EIO'],
 ])
 
-export interface WorkerData extends Pick<SqliteInit, 'path' | 'schema'> {
-  readonly commitMs: number
-  readonly corruptCode: number
-}
-
-export interface Failure {
+interface Failure {
   readonly message: string
   readonly errcode?: number
   /** No request has caused it. */
@@ -54,8 +49,6 @@ const COMMIT_MS = 1_000
 
 /** A thread needs 10 MiB. It ends after this time without a request, and the next request starts a new one. */
 const IDLE_MS = 20_000
-
-const PROGRAM = new URL(import.meta.url.endsWith('.ts') ? './sqlite-worker.ts' : './sqlite-worker.js', import.meta.url)
 
 interface Thread {
   readonly worker: Worker
@@ -108,8 +101,9 @@ export class SqliteThread {
 
   #startThread(): Thread {
     const { path, schema } = this.#init
-    const worker = new Worker(PROGRAM, {
-      workerData: { path, schema, commitMs: COMMIT_MS, corruptCode: SQLITE_CORRUPT } satisfies WorkerData,
+    const worker = new Worker(`(${serve.toString()})()`, {
+      eval: true,
+      workerData: { path, schema, commitMs: COMMIT_MS, corruptCode: SQLITE_CORRUPT },
       execArgv: ['--disable-warning=ExperimentalWarning'], // of node:sqlite in Node.js 22
       resourceLimits: { maxYoungGenerationSizeMb: 2 },
     })
@@ -143,4 +137,80 @@ export class SqliteThread {
     this.#hasFailed = true
     return error
   }
+}
+
+/**
+ * The whole program of the thread. It runs from its text, so it must use nothing else of this file. It has no file of
+ * its own, because the thread starts again and again, also after an upgrade has replaced the files of a running peer.
+ */
+function serve(): void {
+  const { parentPort, workerData } = process.getBuiltinModule('node:worker_threads')
+  const { DatabaseSync } = process.getBuiltinModule('node:sqlite')
+  const { path, schema, commitMs, corruptCode } = workerData as {
+    path: string
+    schema: string
+    commitMs: number
+    corruptCode: number
+  }
+  // The thread before this one may still have the lock.
+  const db = new DatabaseSync(path, { timeout: 60_000 })
+  const prepared = new Map<string, ReturnType<typeof db.prepare>>()
+  let timer: NodeJS.Timeout | undefined
+  db.exec(
+    'PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA fullfsync = ON',
+  )
+  db.exec(`PRAGMA temp_store = MEMORY; BEGIN; ${schema}; COMMIT`)
+  checkSchema()
+
+  /** A schema with a changed bit is often still valid, for example with another default value. */
+  function checkSchema(): void {
+    const fresh = new DatabaseSync(':memory:')
+    fresh.exec(schema)
+    const query = 'SELECT type, name, tbl_name, sql FROM sqlite_schema ORDER BY name'
+    const [found, expected] = [db, fresh].map((each) => JSON.stringify(each.prepare(query).all()))
+    fresh.close()
+    if (found !== expected) throw Object.assign(new Error(`${path} has a wrong schema`), { errcode: corruptCode })
+  }
+
+  function fail(error: unknown, isCommit: boolean): void {
+    if (db.isTransaction) db.exec('ROLLBACK')
+    // Requests that are on their way rest on the changes that are undone now.
+    db.exec('PRAGMA query_only = ON')
+    const { message, errcode } = error as Failure
+    parentPort?.postMessage({ message, errcode, isCommit })
+  }
+
+  function commit(): void {
+    clearTimeout(timer)
+    timer = undefined
+    try {
+      if (db.isTransaction) db.exec('COMMIT')
+    } catch (error) {
+      fail(error, true)
+    }
+  }
+
+  function execute([sql, ...parameters]: Statement): string {
+    const statement = prepared.get(sql) ?? db.prepare(sql)
+    prepared.set(sql, statement)
+    // Node.js 22.19 takes `?1` for a name. See findings/node-sqlite-numbered-parameters.sh.
+    const byName = sql.includes('?1') && Object.fromEntries(parameters.map((value, at) => [`?${at + 1}`, value]))
+    const rows = (byName ? statement.all(byName) : statement.all(...parameters)) as { json: string }[]
+    return `[${rows.map(({ json }) => json).join()}]`
+  }
+
+  parentPort?.on('message', (request: readonly Statement[] | null) => {
+    if (request === null) {
+      commit()
+      db.close()
+      return parentPort.close()
+    }
+    try {
+      if (!db.isTransaction) db.exec('BEGIN')
+      timer ??= setTimeout(commit, commitMs)
+      parentPort.postMessage(`[${request.map(execute).join()}]`)
+    } catch (error) {
+      fail(error, false)
+    }
+  })
 }
