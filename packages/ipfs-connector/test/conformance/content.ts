@@ -362,7 +362,12 @@ export function describeContent(kind: NodeKind): void {
       await expect.poll(() => ipfs.askOrigins(pins), { timeout: 20_000 }).toEqual([true, true, true, false])
       const patient = await node.connect({ stallMs: 2000 })
       const copy = expect.objectContaining({ bytes: 100 }) as unknown
-      expect(await fetchPins(patient, pins, { holderNodes: [id] })).toEqual([copy, copy, copy, expect.any(NotArrivedError)])
+      expect(await fetchPins(patient, pins, { holderNodes: [id] })).toEqual([
+        copy,
+        copy,
+        copy,
+        expect.any(NotArrivedError),
+      ])
     })
 
     it('pins a new version and fetches only what differs', async () => {
