@@ -108,7 +108,7 @@ export function serveRuns<Request>(
 }
 
 /** User and system time, see proc_pid_stat(5). NaN without /proc. */
-export function cpuSeconds(pids: readonly number[]): number {
+function cpuSeconds(pids: readonly number[]): number {
   let ticks = 0
   for (const pid of pids) {
     try {

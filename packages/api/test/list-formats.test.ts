@@ -1,4 +1,6 @@
-/** `readList` and `listedPinReader` together. packages/cli/test/import-lists.long.test.ts has the lists of a real Kubo. */
+/**
+ * `readList` and `listedPinReader` together. packages/cli/test/import-lists.long.test.ts has the lists of a real Kubo.
+ */
 import { listedPinReader } from '@pinset/endpoints'
 import { messageOf } from '@pinset/interface'
 import { readList } from '@pinset/sources'

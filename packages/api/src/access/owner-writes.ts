@@ -55,7 +55,8 @@ export async function writeIf<Options extends WriteOptions, Outcome extends { re
   const { records, revision } = await cluster.find([cid], { consistency: 'linearizable', signal })
   const [record] = records
   const hasOnlyOtherOwners = record !== undefined && ownedBy(record, owner) === undefined
-  if (hasOnlyOtherOwners && ifModifiedIndex !== NOT_PINNED_INDEX)
+  if (hasOnlyOtherOwners && ifModifiedIndex !== NOT_PINNED_INDEX) {
     return { outcome: { kind: 'conflict', modifiedIndex: NOT_PINNED_INDEX }, revision }
+  }
   return await write(hasOnlyOtherOwners ? { ...options, ifModifiedIndex: record.modifiedIndex } : options)
 }

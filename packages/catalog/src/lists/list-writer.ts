@@ -356,8 +356,9 @@ export class ListWriter<Request extends ListedPin> {
   ): AsyncGenerator<WrittenLines<Request>, void> {
     await using view = await this.#components.consensus.state({ signal: this.#options.signal })
     const decided = await this.#names.decide(view, changes)
-    for (const change of decided.refused)
+    for (const change of decided.refused) {
       yield { changes: [change], revision: NO_REVISION, refusalOf: () => ({ reason: change.reason }) }
+    }
 
     const conditions = { ifUnchangedSince, ifNameUnchangedSince: view.revision, names: decided.names }
     for await (const result of this.#logPins(decided.accepted, conditions)) {
@@ -390,8 +391,9 @@ export class ListWriter<Request extends ListedPin> {
       // A removed peer refuses everything, so the rest of the list would be useless.
       const isRefused = error instanceof RefusedError && consensus.status().relation === 'member'
       if (!isRefused && !(error instanceof InvalidRequestError || error instanceof SecretFilesError)) throw error
-      if (changes.length === 1)
+      if (changes.length === 1) {
         return yield { changes, revision: NO_REVISION, refusalOf: () => ({ reason: error.message }) }
+      }
 
       const middle = Math.ceil(changes.length / 2)
       const first = changes.slice(0, middle)

@@ -43,8 +43,9 @@ export async function rename(components: VersionComponents, target: Target, opti
   const { owner, name, to } = target
   if (isReservedOwner(owner)) throw reservedOwner(owner)
   checkText('the new name', to, PIN_LIMITS.maxNameBytes)
-  if (name === UNNAMED || to === UNNAMED || to === name)
+  if (name === UNNAMED || to === UNNAMED || to === name) {
     throw new InvalidRequestError('give the name, and a different new name')
+  }
 
   return await retryOnConflict(async () => move(components, target, await plan(components, target, options), options))
 }

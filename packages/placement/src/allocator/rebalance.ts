@@ -170,8 +170,9 @@ export class Rebalancer {
     }
 
     const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations } = baseline.pin
-    if (userAllocations.some((peerId) => baseline.pinsOn.has(peerId) && this.#unavailable.includes(peerId)))
+    if (userAllocations.some((peerId) => baseline.pinsOn.has(peerId) && this.#unavailable.includes(peerId))) {
       return false
+    }
 
     const allowed = this.#disks.filter(({ candidate }) => !baseline.avoided.has(candidate.peerId))
     const fitting = allowed.filter((disk) => this.#hasRoom(unit, disk, HEADER_SHARE))

@@ -131,7 +131,9 @@ export function rowKey(name: string, id: string): string {
   return `${name}/${id}`
 }
 
-/** `mayHaveLostContent` is set at first, because an earlier follow with this name may have left the last copies of pins. */
+/**
+ * `mayHaveLostContent` is set at first, because an earlier follow with this name may have left the last copies of pins.
+ */
 const NOTHING_SEEN: Seen = { records: [], values: [], history: NO_HISTORY, mayHaveLostContent: true }
 const DONE = { kind: 'done' } as const
 

@@ -222,8 +222,9 @@ async function leasePieces(
   for (const roots of splitList(
     stored.map(({ cid }) => cid),
     MAX_CIDS_PER_REQUEST,
-  ))
+  )) {
     await members.protect(peerId, roots, [], options)
+  }
 }
 
 /**
