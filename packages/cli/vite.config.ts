@@ -118,7 +118,8 @@ const pageAndLicenses: Plugin = {
       }
     }
   },
-  closeBundle() {
+  // Not `closeBundle`: that runs after a failure too, and its error would hide the cause.
+  writeBundle() {
     cpSync(page, join(bundle, 'site'), { recursive: true })
     writeLicenses()
   },

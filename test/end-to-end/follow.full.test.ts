@@ -62,10 +62,15 @@ describe('pinset follow', () => {
     const [first, second, empty] = [await publish('one'), await publish('two'), await publish('')]
     let record: Uint8Array | number = first.record
     let hasContent = true
+    // A second slow poll with the same problem would get a pause of over a minute. So it waits for the next record.
+    let nextRecord: PromiseWithResolvers<void> | undefined
     using source = await serve(async ({ pathname, search }, _request, response) => {
       if (pathname.startsWith('/ipfs/')) {
-        return hasContent ? await (await fetch(gateway + pathname + search)).bytes() : 404
+        if (hasContent) return await (await fetch(gateway + pathname + search)).bytes()
+        if (record === second.record) nextRecord ??= Promise.withResolvers()
+        return 404
       }
+      await nextRecord?.promise
       response.setHeader('content-type', 'application/vnd.ipfs.ipns-record')
       return record
     })
@@ -83,6 +88,7 @@ describe('pinset follow', () => {
     expect(await versions()).toEqual([first.cid])
 
     record = 502
+    nextRecord?.resolve()
     const { lastSuccessMs } = await untilFollow('site', ({ problem }) => problem.includes('status 502'))
     const old = await cluster.leader()
     await old.kill()

@@ -1,6 +1,4 @@
-/**
- * `readList` and `listedPinReader` together. packages/cli/test/import-lists.long.test.ts has the lists of a real Kubo.
- */
+/** `readList` and `listedPinReader` together. The tests of `pinset pin import` have the lists of a real Kubo. */
 import { listedPinReader } from '@pinset/endpoints'
 import { messageOf } from '@pinset/interface'
 import { readList } from '@pinset/sources'

@@ -14,7 +14,7 @@ import { UpgradeRequiredError } from '../codec/limits.ts'
 
 export const VERSION_FILE = 'version.json'
 /** Version 1 has changed before the first release. A directory of an earlier draft is refused. */
-const DRAFT = 2
+const DRAFT = 3
 const versions = z.object({ formats: z.int(), machine: z.int(), draft: z.int().optional() })
 type Versions = z.output<typeof versions>
 

@@ -131,9 +131,7 @@ export function rowKey(name: string, id: string): string {
   return `${name}/${id}`
 }
 
-/**
- * `mayHaveLostContent` is set at first, because an earlier follow with this name may have left the last copies of pins.
- */
+/** An earlier follow with this name may have left the last copies of pins, so `mayHaveLostContent` begins as true. */
 const NOTHING_SEEN: Seen = { records: [], values: [], history: NO_HISTORY, mayHaveLostContent: true }
 const DONE = { kind: 'done' } as const
 
