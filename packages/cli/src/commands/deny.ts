@@ -55,7 +55,7 @@ export const DENY: Command = {
 }
 
 async function send(context: Context, rules: readonly DenyRule[], remove: boolean): Promise<number> {
-  const { batchDenyRules, splitDenyLine } = await import('@pinset/dag')
+  const { batchDenyRules, splitDenyLine } = await import('../deny-rules.ts')
   let sent = 0
   let hasChanged = false
   for (const batch of batchDenyRules(rules)) {
@@ -78,7 +78,7 @@ async function readRules(context: Context, texts: readonly string[], path?: stri
   const listed = path === undefined ? [] : await readList(context, path)
 
   // Loaded here, so that the other commands start without the hash functions.
-  const { parseDenyRule } = await import('@pinset/dag')
+  const { parseDenyRule } = await import('../deny-rules.ts')
   return [...listed, ...texts.map((text) => ({ text: withNamespace(text), line: 0 }))].map(({ text, line }) => {
     try {
       return parseDenyRule(text)
