@@ -22,8 +22,8 @@ export const API_DEFAULTS = {
   /** Origins of web pages that may use the API, such as `https://app.example.org`. */
   corsOrigins: [] as readonly string[],
   /**
-   * For each user, as the average of ten seconds. More requests get the status 429. Requests without credentials are
-   * not limited if they need none.
+   * The rate limit of each user, averaged over ten seconds. More requests get the status 429. Requests that need no
+   * credentials, and have none, are not limited.
    */
   maxRequestsPerSecond: 1000,
   /** Gives the URL with which links begin. Empty: links use the URL of the API. */

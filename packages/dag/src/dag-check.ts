@@ -62,7 +62,7 @@ export interface DagCheckInit {
   readonly signal?: AbortSignal | undefined
 }
 
-/** A block that was read. Its figures do not include its links. */
+/** A block that was read. Its totals do not include its links. */
 interface ReadBlock extends CheckedDag {
   readonly cid: CID
   readonly links: readonly CID[]

@@ -53,7 +53,7 @@ interface Part {
   readonly bytes: number
 }
 
-/** The search ends after so many blocks or bytes in a row that link to nothing stored or repeated. */
+/** The search ends after this many blocks or bytes in a row that link to nothing stored or repeated. */
 const MAX_FRUITLESS = { blocks: 16, bytes: 1 << 20 }
 const MAX_LINKS = 200_000
 

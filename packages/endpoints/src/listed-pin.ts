@@ -20,7 +20,7 @@ import { PIN, PIN_REQUEST, REQUEST_FIELDS } from './formats.ts'
 import { type PinFields, translateJson, translateText } from './third-party-pins.ts'
 import { cidFromText, timeFromText } from './values.ts'
 
-/** Says whose requests the lines are. */
+/** The owners of the requests in a list. */
 export interface ListOwners {
   /** For lines that name no owner. */
   readonly fallback: string
@@ -32,7 +32,7 @@ export interface ListOwners {
 export type ListedPath = Omit<ListedPin, 'cid'> & { readonly path: string }
 
 /**
- * @param options - apply to all pins, also to those that have others in their line. Metadata is added. The MFS of a
+ * @param options - apply to all pins, and override the options in a line. Metadata is added. The MFS of a
  *   Kubo is always private, because the caller may not know of its files.
  * @param isOrigin - chooses among the addresses that a pinning service names. Without it, its pins get no origins.
  * @returns a function that reads one line. It returns null if the line needs no pin: the pin has expired, is indirect,
@@ -138,9 +138,9 @@ function haveSameFields(a: PinFields, b: PinFields): boolean {
 }
 
 /**
- * Undefined if a field is not a text.
+ * Copies `similar`, with the CID, the name and the time of this line. Undefined if one of them is not a string.
  *
- * @throws {Error} when a text is wrong.
+ * @throws {Error} when the CID or the time is malformed.
  */
 function withOwnFields(similar: PinRequest, { cid, name, timestamp }: PinFields): PinRequest | undefined {
   if (typeof cid !== 'string' || typeof name !== 'string' || typeof timestamp !== 'string') return undefined

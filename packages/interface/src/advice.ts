@@ -1,7 +1,7 @@
 /**
  * Some failures have a remedy that depends on the program: a method, a command or a setting. The library then states
- * only the fact, and asks the program for the advice. The advice is added when the message is created, so the advice is
- * in every error, log line and status that repeats the message.
+ * only the fact, and asks the program for the advice. The advice is added when the message is created, so it appears in
+ * every error, log line and status that repeats the message.
  */
 
 /** The code of each diagnosis, with the names of its facts. Codes never change. `@pinset/replica` explains them. */
@@ -52,7 +52,7 @@ export const DIAGNOSES = {
 /** Names a failure more exactly than the class of its error. */
 export type DiagnosisCode = keyof typeof DIAGNOSES
 
-/** A code with its facts, such as `{ code: 'last-voter', peerId }`. Each fact is a text. */
+/** A code with its facts, such as `{ code: 'last-voter', peerId }`. Each fact is a string. */
 export type Diagnosis<Codes extends DiagnosisCode = DiagnosisCode> = {
   [Code in Codes]: { readonly code: Code } & { readonly [Fact in (typeof DIAGNOSES)[Code][number]]: string }
 }[Codes]

@@ -107,8 +107,8 @@ export class NotAdmittedError extends errorClass('NotAdmittedError', 'ERR_NOT_AD
 export class CorruptError extends errorClass('CorruptError', 'ERR_CORRUPT') {}
 
 /**
- * The database of this peer has lost data that the peer had confirmed, or may have. The peer must not take part with it
- * again.
+ * The database of this peer has lost, or may have lost, data that the peer had acknowledged. The peer must never use
+ * this database in Raft again.
  */
 export class DataLossError extends errorClass('DataLossError', 'ERR_DATA_LOSS') {}
 
@@ -148,8 +148,8 @@ export class SourceError extends errorClass('SourceError', 'ERR_SOURCE') {}
 export class NotImplementedError extends errorClass('NotImplementedError', 'ERR_NOT_IMPLEMENTED') {}
 
 /**
- * If a block with `using` and its clean-up both fail, JavaScript throws a `SuppressedError`. This returns the error of
- * the block.
+ * Unwraps a `SuppressedError`, which JavaScript throws if code with `using` fails and its clean-up fails too. Returns
+ * the first of these errors.
  */
 export function firstError(error: unknown): unknown {
   return error instanceof Error && 'suppressed' in error ? firstError(error.suppressed) : error

@@ -41,7 +41,7 @@ interface StatusChange {
   /** `UNNAMED` if the pin has no name or was removed. */
   readonly name: string
   readonly status: PinStatus
-  /** Why it failed, or why no data comes. Otherwise `NO_ERROR`. */
+  /** Why the last attempt has failed, or why no data arrives. Otherwise `NO_ERROR`. */
   readonly error: string
   /** Only while content arrives. */
   readonly progress?: PinProgress

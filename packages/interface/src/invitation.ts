@@ -11,7 +11,7 @@ export interface Invitation {
   readonly createdMs: number
   /** The invitation does not work from this time on, by the clocks of a majority. */
   readonly expireAtMs: number
-  /** Peers that come with this invitation may be away. See `MemberSettings`. */
+  /** Peers that join with this invitation may be away. See `MemberSettings`. */
   readonly mayBeAway: boolean
 }
 
@@ -21,7 +21,7 @@ export interface StoredInvitation extends Invitation {
   readonly ticketHash: Uint8Array
   /**
    * Which peer has used this invitation, and when. A used invitation stays in the list, so that a second peer learns
-   * why it is refused. Null: it still works.
+   * why it is refused. Null: it is not used up.
    */
   readonly used: { readonly by: string; readonly atMs: number } | null
 }

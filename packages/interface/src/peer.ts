@@ -151,6 +151,6 @@ export const OBSTACLE_KINDS = [
 /** Why a reachable member cannot confirm writes. */
 export interface Obstacle {
   readonly kind: (typeof OBSTACLE_KINDS)[number]
-  /** The error behind it, for people. */
+  /** The message of the underlying error, for people. */
   readonly detail?: string | undefined
 }

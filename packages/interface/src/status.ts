@@ -97,8 +97,8 @@ export interface CopyCounts {
   /** Of the pins without a copy: those that are allocated only to `silentPeers`. */
   readonly unreachable: number
   /**
-   * Pins with only one reachable copy, because the other members are away or use the same IPFS node. Missing if
-   * the members that respond have several nodes, or if there are too many pins to look at.
+   * Pins with only one reachable copy, because the other members are away or use the same IPFS node. Missing if the
+   * responding members use more than one IPFS node, or if there are too many pins to look at.
    */
   readonly onOneDisk?: number | undefined
   /** True if a pin has no copy because it exceeds a quota or the space of a peer. Otherwise missing. */
@@ -132,7 +132,9 @@ export interface Departures {
    * `copies` is missing if there is no content, or if the copies could not be counted.
    */
   readonly tolerates: { readonly votes: number; readonly copies?: number | undefined }
-  /** The cluster has had the content of some pins, and no member that responds has it now. Missing: not known. */
+  /**
+   * Some pins were stored in the cluster before, but no member that responds has their content now. Missing: not known.
+   */
   readonly hasUnreachablePins?: boolean | undefined
   /** Each verdict assumes that all other members stay. */
   readonly members: readonly { readonly peerId: PeerId; readonly name: string; readonly verdict: DepartureVerdict }[]
@@ -155,7 +157,7 @@ export const PIN_ERROR_CODES = [
  * - `ERR_NO_SPACE`: the pin does not fit on the peer.
  * - `ERR_QUOTA_EXCEEDED`: the pin fits into the quota of none of its owners.
  * - `ERR_INCOMPLETE_DAG`: the peer keeps an incomplete copy until other peers have verified theirs.
- * - `ERR_PEER_REMOVED`: the peer is no member any more, and no other peer has taken over its copy.
+ * - `ERR_PEER_REMOVED`: the peer is no longer a member, and no other peer has taken over its copy.
  * - `ERR_IPFS`: any other failure of the IPFS node.
  */
 export type PinErrorCode = (typeof PIN_ERROR_CODES)[number]
@@ -224,5 +226,5 @@ export interface GlobalPinInfo {
 /** The `error` of a status or a report, if nothing has failed. IPFS Cluster's JSON has the same value. */
 export const NO_ERROR = ''
 
-/** The `problem` of a background task that works. */
+/** The value of `problem` for a background task that has not failed. */
 export const NO_PROBLEM = ''

@@ -18,8 +18,8 @@ export type Scope = 'read' | 'add' | 'pin' | 'admin'
 export const SCOPES: readonly Scope[] = Object.freeze(['read', 'add', 'pin', 'admin'])
 
 /**
- * What an action needs. Every scope has `list`. All scopes but `add` have `read`. `includesScope` of `@pinset/model`
- * has the table.
+ * The permission that an action needs. Every scope includes `list`. All scopes except `add` include `read`.
+ * `includesScope` of `@pinset/model` has the table.
  */
 export type Permission = Scope | 'list'
 
@@ -136,8 +136,8 @@ export interface Users {
    */
   setQuota(name: string, quota: QuotaChange, options?: AbortOptions): Promise<Written & { readonly user: User }>
   /**
-   * The token of a user who has a password. Null if the name or the password is wrong. Takes about 0.2 s, unless the
-   * password was right before.
+   * The token of a user who has a password. Null if the name or the password is wrong. Takes about 0.2 s, unless this
+   * password was verified before.
    *
    * @param address - the network address of the client. The checks wait in a fair queue, so one address cannot block
    *   others.

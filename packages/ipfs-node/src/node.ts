@@ -209,7 +209,7 @@ function dhtScope(bootstrap: readonly string[]): 'private' | 'public' | undefine
 }
 
 /**
- * Uses the DHT only as a client: this node sends questions and does not answer any. The code is loaded only if it is
+ * Uses the DHT only as a client: this node sends queries and does not serve any. The code is loaded only if it is
  * needed.
  */
 async function dhtService(bootstrap: readonly string[]): Promise<{ dht?: ReturnType<typeof kadDHT> }> {

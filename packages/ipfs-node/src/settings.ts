@@ -39,7 +39,7 @@ export interface NodeSettings {
    * @default no limit
    */
   readonly maxBytes?: number | undefined
-  /** The databases of the peer. Blocks leave room for a second copy of them. */
+  /** The databases of the peer. Blocks leave space for a second copy of them. */
   readonly stateDirectory?: string | undefined
   /**
    * Blocks without a pin are deleted after the node has run for this time.

@@ -6,7 +6,7 @@ import type { Logger } from '@pinset/interface'
 import { backoffMs } from '@pinset/model'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-/** So many restarts need no pause. */
+/** This many restarts need no pause. */
 const FREE_RESTARTS = 3
 const BACKOFF = { firstMs: 10_000, maxMs: 600_000 }
 /** After this time without a restart, the count begins again. */

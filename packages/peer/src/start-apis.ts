@@ -98,7 +98,7 @@ export async function startWaitingApi(wait: StartWait, options: ListenOptions): 
   return tls === null ? url : await startOne(createWaitingApi(wait, { port: 0 }), options.owned)
 }
 
-/** Null: this listener uses no TLS. */
+/** The absolute paths of the certificate and its key. Null: this listener uses no TLS. */
 function findTlsFiles({ directory, config }: ListenOptions, host: string): { cert: string; key: string } | null {
   const { cert, key } = config.api.tls
   if (isLoopback(host) || cert === undefined || key === undefined) return null

@@ -31,7 +31,7 @@ import { readIdentity } from './repo/keys.ts'
 import { RestartPauses } from './restart-pauses.ts'
 import { type ApiUrls, startApis, startWaitingApi } from './start-apis.ts'
 
-/** After so many failed restarts in a row, the peer ends. */
+/** After this many failed restarts in a row, the peer ends. */
 const MAX_RESTARTS = 12
 
 /** The options of `startPeer`. */

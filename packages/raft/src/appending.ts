@@ -17,7 +17,7 @@ export function handlePropose(core: Core, data: Uint8Array, context: number): vo
   appendOwn(core, leader, 'operations', data, context, null)
 }
 
-/** Append an entry of the current term. If a limit is reached, drop the request `context` and return false. */
+/** Appends an entry of the current term. If a limit is reached, drops the request `context` and returns false. */
 export function appendOwn(
   core: Core,
   leader: LeaderState,

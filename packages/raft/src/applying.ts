@@ -32,7 +32,7 @@ export function canApply(core: Core): boolean {
   return mayHandOut(core) && (staged.length > 0 || handedOutIndex + 1 >= core.log.cachedFrom)
 }
 
-/** Ask the host to read the next entries from disk if they are not in memory. */
+/** Asks the host to read the next entries from disk if they are not in memory. */
 export function loadForApply(core: Core): void {
   const { apply, log, settings } = core
   if (apply.loadRequest !== 0 || !mayHandOut(core) || canApply(core)) return

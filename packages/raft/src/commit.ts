@@ -9,7 +9,7 @@ import { votersOf, type Core, type LeaderState } from './state.ts'
 import type { Index } from './types.ts'
 
 /**
- * Commit the entries that a majority of the voters has on disk.
+ * Commits the entries that a majority of the voters has on disk.
  *
  * Only entries of the leader's own term are counted. Earlier entries are committed together with them (paper §5.4.2,
  * P1). A leader that is not a voter does not count itself (P31).
@@ -32,7 +32,7 @@ export function advanceCommit(core: Core, leader: LeaderState): void {
   if (current !== null && current.index <= index && !isVoter(current.membership, core.id)) stepDown(core, leader)
 }
 
-/** Commit everything up to `index`. The commit index never goes back. */
+/** Commits everything up to `index`. The commit index never goes back. */
 export function commitTo(core: Core, index: Index): void {
   if (index <= core.commitIndex) return
 

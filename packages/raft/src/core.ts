@@ -42,7 +42,7 @@ import { Wait } from './wait.ts'
 /** One Raft node. Do not call it from within another call (P46). */
 export interface Raft {
   /**
-   * Take an input. Do not change the input afterwards.
+   * Takes an input. Do not change the input afterwards.
    *
    * @throws {InvariantViolation} when the state contradicts itself. The node must stop.
    */
@@ -55,7 +55,7 @@ export interface Raft {
   /** The whole state as text. */
   describe(): string
   /**
-   * Check all invariants. This is slow; each step makes only the cheap checks.
+   * Checks all invariants. This is slow; each step makes only the cheap checks.
    *
    * @throws {InvariantViolation} when one of them does not hold.
    */
@@ -200,7 +200,7 @@ class RaftNode implements Raft {
 }
 
 /**
- * Create the messages and disk reads that are due. They are created this late so that several proposals share a
+ * Creates the messages and disk reads that are due. They are created this late so that several proposals share a
  * message.
  */
 function settle(core: Core): void {

@@ -25,7 +25,7 @@ import { isInstalling, leaderOf, votersOf, type Core, type LeaderState } from '.
 import { askSuccessor } from './transfer.ts'
 import type { NodeId, RequestVote, RequestVoteResponse, TimeoutNow } from './types.ts'
 
-/** A term gets at most so many times the usual time to elect a leader. */
+/** A term gets at most this many times the usual time to elect a leader. */
 const MAX_BACKOFF = 8
 
 /**
@@ -54,7 +54,7 @@ function mayCampaign(core: Core): boolean {
   return current.index > core.commitIndex && previous !== null && isVoter(previous.membership, core.id)
 }
 
-/** Ask the voters whether this node could win. */
+/** Asks the voters whether this node could win. */
 export function preCampaign(core: Core): void {
   const { role } = core
   if (role.role === 'leader' || !mayCampaign(core)) return
@@ -74,8 +74,8 @@ export function preCampaign(core: Core): void {
 }
 
 /**
- * Start the next term and ask for votes. The requests wait until this node's vote is on disk. Otherwise, after a crash,
- * this node could vote for another candidate in the same term.
+ * Starts the next term and asks for votes. The requests wait until this node's vote is on disk. Otherwise, after a
+ * crash, this node could vote for another candidate in the same term.
  *
  * @param transfer - the leader has asked for this election, so voters respond although they still hear the leader.
  */
@@ -91,7 +91,7 @@ function campaign(core: Core, transfer: boolean): void {
   }
 }
 
-/** Count this node's vote for itself once it is on disk. */
+/** Counts this node's vote for itself once it is on disk. */
 export function countSelfVote(core: Core): void {
   const { role } = core
   if (role.role !== 'candidate' || role.votes.has(core.id) || core.persistence.durableSeq < role.selfVoteSeq) return

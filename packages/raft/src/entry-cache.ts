@@ -48,12 +48,12 @@ export class EntryCache {
     while (this.end > from) this.#bytes -= entryBytes(this.#slots.pop() as Entry)
   }
 
-  /** Remove the oldest entries, at most up to `limit`, while there are more than `maxBytes`. */
+  /** Removes the oldest entries, at most up to `limit`, while there are more than `maxBytes`. */
   evict(limit: Index, maxBytes: number): void {
     while (this.#bytes > maxBytes && this.#start <= limit && this.#start < this.end) this.#dropFirst()
   }
 
-  /** Remove everything up to `index`. */
+  /** Removes everything up to `index`. */
   dropTo(index: Index): void {
     if (index + 1 >= this.end) {
       this.reset(Math.max(this.end, index + 1))

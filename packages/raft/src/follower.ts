@@ -94,7 +94,7 @@ export function respondToOldLeader(
   }
 }
 
-/** Confirm all entries up to `matchIndex`. The response is sent once they are on disk. */
+/** Confirms all entries up to `matchIndex`. The response is sent once they are on disk. */
 export function accept(core: Core, to: NodeId, readRound: number, matchIndex: Index): void {
   respond(core, to, readRound, { kind: 'accepted', matchIndex })
 }

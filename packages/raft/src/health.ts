@@ -24,17 +24,17 @@ export type Health =
   /** The node has not responded within an election timeout. */
   | 'silent'
 
-/** After so many election timeouts, a node is behind, and a write is overdue. */
+/** After this many election timeouts, a node is behind, and a write is overdue. */
 export const BEHIND_AFTER = 3
-/** After so many election timeouts without an advance, a node no longer counts for a quorum. */
+/** After this many election timeouts without an advance, a node no longer counts for a quorum. */
 export const STALLED_AFTER = 10
-/** For so many election timeouts, the log waits for a node that fell silent during a snapshot. */
+/** For this many election timeouts, the log waits for a node that stopped responding during a snapshot. */
 const RESUME_WITHIN = 60
 /** An election costs about three writes in a row. So a smaller difference between two disks is not worth one. */
 const MUCH_SLOWER = 4
 /** What a slow but usual uplink sends in an election timeout: about 1 Mbit/s at a timeout of a second. */
 const SLOW_LINE_BYTES = 100_000
-/** A commit that takes so many election timeouts is too slow, whatever its size. */
+/** A commit that takes this many election timeouts is too slow, whatever its size. */
 const MAX_COMMIT_TIMEOUTS = 60
 
 /** Lets one tick pass for this node, and for the nodes that it leads. */
@@ -162,7 +162,7 @@ function mayResumeSnapshot(core: Core, progress: Progress): boolean {
   return core.now - progress.heardTick < RESUME_WITHIN * core.settings.electionTicks
 }
 
-/** So many election timeouts, and more if the disk of this node is slow. */
+/** This many election timeouts, and more if the disk of this node is slow. */
 function allowedTicks(core: Core, timeouts: number): number {
   return timeouts * core.settings.electionTicks + MUCH_SLOWER * core.writeWait.usualTicks
 }

@@ -4,7 +4,7 @@ export class InvariantViolation extends Error {
   readonly code = 'ERR_INVARIANT'
 }
 
-/** Throw unless `condition` is true. `rule` says what should be true. These checks also run in production. */
+/** Throws unless `condition` is true. `rule` says what should be true. These checks also run in production. */
 export function invariant(condition: boolean, rule: string | (() => string)): asserts condition {
   if (!condition) {
     throw new InvariantViolation(typeof rule === 'string' ? rule : rule())

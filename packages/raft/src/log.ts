@@ -134,7 +134,7 @@ export class RaftLog {
     this.#base = base
   }
 
-  /** Replace the whole log by a snapshot (P34). */
+  /** Replaces the whole log by a snapshot (P34). */
   reset(snapshot: SnapshotMeta, membership: RaftMembership | null): void {
     this.#base = snapshotToBase(snapshot)
     this.#lastIndex = snapshot.index
@@ -150,7 +150,7 @@ export class RaftLog {
     return this.#cache.slice(from, maxEntries, maxBytes)
   }
 
-  /** Remove old entries from memory above the limit. Entries that are not on disk yet stay. */
+  /** Removes old entries from memory above the limit. Entries that are not on disk yet stay. */
   evict(durableIndex: Index, maxBytes: number): void {
     this.#cache.evict(durableIndex, maxBytes)
   }

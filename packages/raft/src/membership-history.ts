@@ -50,12 +50,12 @@ export class MembershipHistory {
     return this.#items.slice(Math.max(0, inForce))
   }
 
-  /** Forget memberships that were replaced at or before `index`. */
+  /** Forgets memberships that were replaced at or before `index`. */
   compact(index: Index): void {
     this.#items = this.since(index)
   }
 
-  /** Start again with the membership of a new base. */
+  /** Starts again with the membership of a new base. */
   reset(item: MembershipAt | null): void {
     this.#items = item === null ? [] : [item]
   }

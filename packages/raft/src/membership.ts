@@ -40,7 +40,7 @@ export function tryDecode(core: Core, data: Uint8Array): RaftMembership | null {
   }
 }
 
-/** Track the progress of all members. Removed nodes also get entries until their removal is committed. */
+/** Tracks the progress of all members. Removed nodes also get entries until their removal is committed. */
 export function syncProgress(core: Core, leader: LeaderState): void {
   const { memberships } = core.log
   const { current } = memberships

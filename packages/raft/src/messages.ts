@@ -130,8 +130,8 @@ function dispatch(core: Core, message: Message): void {
 }
 
 /**
- * Follow the leader of the current term. False if this term already has another leader: only a faulty node sends such a
- * message.
+ * Follows the leader of the current term. False if this term already has another leader: only a faulty node sends such
+ * a message.
  */
 function acceptLeader(core: Core, leader: NodeId): boolean {
   const { role } = core

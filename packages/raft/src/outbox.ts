@@ -17,7 +17,7 @@ export class Outbox {
     this.#gathered.send.push(message)
   }
 
-  /** Send a message that only reports a commit. */
+  /** Sends a message that only reports a commit. */
   notify(message: AppendEntries): void {
     this.send(message)
     this.#gathered.notices.push(message)
@@ -74,7 +74,7 @@ export class Outbox {
     this.#gathered.sendAfter = sendAfter.filter(({ message }) => message.kind !== 'appendEntriesResponse')
   }
 
-  /** Keep only the responses to the host. Do not send the messages that wait, and do not ask the host for anything. */
+  /** Keeps only the responses to the host. The waiting messages and the requests to the host are dropped. */
   discard(): void {
     const { accepted, dropped, reads, transferred } = this.#gathered
     this.#gathered = { ...empty(), accepted, dropped, reads, transferred }

@@ -129,7 +129,7 @@ export class Persistence {
     }
   }
 
-  /** Forget what was not taken yet. */
+  /** Forgets what was not taken yet. */
   discard(): void {
     this.#open = null
     this.#complete = []
@@ -147,7 +147,7 @@ export class Persistence {
     return promised
   }
 
-  /** Add an operation that contains nothing else. */
+  /** Adds an operation that contains nothing else. */
   #alone(op: Omit<PersistOp, 'seq'>): Promised {
     this.#completeOpen()
     const promised = this.#promise()

@@ -6,7 +6,7 @@ export interface RaftLogStore {
   /** What was on disk at the start. The applied index is in the state. */
   readonly boot: Omit<RaftBoot, 'appliedIndex'>
   /**
-   * Carry out the operations in order, in one atomic batch with one sync. Resolves once everything is on disk.
+   * Carries out the operations in order, in one atomic batch with one sync. Resolves once everything is on disk.
    *
    * Wait for the end of one call before the next. If a call fails, halt, and do not try again.
    */
@@ -45,17 +45,17 @@ export type SnapshotSendResult = { readonly kind: 'received' } | { readonly kind
 
 export interface SnapshotSendOptions {
   readonly signal?: AbortSignal
-  /** The receiver has written so many more bytes. */
+  /** The receiver has written this many more bytes. */
   readonly onWritten?: (bytes: number) => void
 }
 
 export interface RaftTransport {
   /** Call this once, before the first message can arrive. */
   setHandler(handler: RaftTransportHandler): void
-  /** Queue a message. It may be lost. Messages to one node stay in order, but others may overtake entries. */
+  /** Queues a message. It may be lost. Messages to one node stay in order, but others may overtake entries. */
   send(message: Exclude<Message, InstallSnapshot>): void
   /**
-   * Send a snapshot on a stream of its own.
+   * Sends a snapshot on a stream of its own.
    *
    * @param open - returns the chunks after the receiver's cursor. A chunk has at most 1 MiB.
    * @throws {PeerUnreachableError} when the stream has failed. The transfer can be resumed.

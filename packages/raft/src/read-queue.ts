@@ -55,7 +55,7 @@ export class ReadQueue {
     this.#pending += 1
   }
 
-  /** Take the parked reads out of the queue. */
+  /** Takes the parked reads out of the queue. */
   unpark(): readonly number[] {
     const parked = this.#parked
     this.#parked = []
@@ -91,7 +91,7 @@ export class ReadQueue {
     if (taken > 0) this.#groups.splice(0, taken)
   }
 
-  /** Take all reads out of the queue. */
+  /** Takes all reads out of the queue. */
   drain(): readonly number[] {
     const contexts = [...this.#groups.flatMap((group) => group.contexts), ...this.#parked]
     this.#groups = []

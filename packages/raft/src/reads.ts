@@ -25,7 +25,7 @@ export function unparkReads(core: Core, leader: LeaderState): void {
   for (const context of leader.reads.unpark()) addRead(core, leader, context)
 }
 
-/** Release the reads that a majority of the voters has confirmed. Learners do not count (P15). */
+/** Releases the reads that a majority of the voters has confirmed. Learners do not count (P15). */
 export function confirmReads(core: Core, leader: LeaderState): void {
   if (leader.reads.pending === 0) return
 

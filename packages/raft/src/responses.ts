@@ -93,7 +93,7 @@ function hear(core: Core, leader: LeaderState, progress: Progress, readRound: nu
   if (readRound > progress.ackedRound && readRound <= leader.reads.round) progress.ackedRound = readRound
 }
 
-/** Release the reads that this response has confirmed, unless it has ended the leadership. */
+/** Releases the reads that this response has confirmed, unless it has ended the leadership. */
 function conclude(core: Core, leader: LeaderState): void {
   if (core.role !== leader) return
   confirmReads(core, leader)

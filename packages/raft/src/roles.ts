@@ -10,7 +10,7 @@ export function drawTimeout({ settings }: Pick<Core, 'settings'>): number {
   return electionTicks + Math.min(Math.max(drawn, 0), electionTicks - 1)
 }
 
-/** Enter a new term, or vote in the current term. Both are written to disk (P5). */
+/** Enters a new term, or votes in the current term. Both are written to disk (P5). */
 export function setHardState(core: Core, term: Term, vote: NodeId | null): void {
   invariant(
     term > core.term || (term === core.term && (core.vote === null || core.vote === vote)),
@@ -31,7 +31,7 @@ export function setHardState(core: Core, term: Term, vote: NodeId | null): void 
   core.persistence.hardState({ term, vote })
 }
 
-/** Follow `leader` in the current term or a higher one. Null: the leader is not known yet. */
+/** Follows `leader` in the current term or a higher one. Null: the leader is not known yet. */
 export function becomeFollower(core: Core, term: Term, leader: NodeId | null): void {
   const { role } = core
   invariant(role.role !== 'halted', 'a halted node must not follow a leader')
@@ -50,7 +50,7 @@ export function becomeFollower(core: Core, term: Term, leader: NodeId | null): v
   if (leader !== null) endHandover(core, leader)
 }
 
-/** Vote for a candidate, and wait a whole election timeout for it to lead. */
+/** Votes for a candidate, and waits a whole election timeout for it to lead. */
 export function grantVote(core: Core, to: NodeId): void {
   setHardState(core, core.term, to)
   core.role = { role: 'follower', leader: null, elapsedTicks: 0, timeoutTicks: drawTimeout(core) }

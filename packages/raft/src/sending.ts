@@ -9,7 +9,7 @@ import type { AppendEntries, Entry, Index } from './types.ts'
 
 const MAX_PROBE_BYTES = 1024
 
-/** Send to each node everything that it needs, within the limits. */
+/** Sends to each node everything that it needs, within the limits. */
 export function replicate(core: Core, leader: LeaderState): void {
   leader.dirty = false
   if (leader.reads.unsent) broadcastHeartbeat(core, leader)
@@ -19,7 +19,7 @@ export function replicate(core: Core, leader: LeaderState): void {
   forgetRemoved(core, leader)
 }
 
-/** Send nothing more to removed nodes, once their removal is committed. */
+/** Sends nothing more to removed nodes, once their removal is committed. */
 export function forgetRemoved(core: Core, leader: LeaderState): void {
   const { current } = core.log.memberships
   if (current === null || current.index > core.commitIndex) return

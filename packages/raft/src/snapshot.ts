@@ -70,7 +70,7 @@ export function handleSnapshotSent(core: Core, to: NodeId, received: boolean): v
 export function handleCompact(core: Core, index: Index, forcedIndex: Index = 0): void {
   if (isInstalling(core)) return
 
-  // Only a leader knows what the others need. Up to `forcedIndex`, the host has no room to wait for them.
+  // Only a leader knows what the others need. Entries up to `forcedIndex` go anyway: the host cannot keep them.
   const { log, role } = core
   const unneededIndex = role.role === 'leader' ? Math.max(neededAfter(core, role), forcedIndex) : Infinity
   const limit = Math.min(index, unneededIndex, core.apply.appliedIndex, lowestLoading(core) - 1)
@@ -122,7 +122,7 @@ export function handleSnapshotReceiveFailed(core: Core, snapshot: SnapshotMeta):
   if (receipt?.kind === 'receiving' && isSame(receipt.snapshot, snapshot)) core.receipt = null
 }
 
-/** Switch to the received snapshot, once no entries are being read from the old log. */
+/** Switches to the received snapshot, once no entries are being read from the old log. */
 export function install(core: Core): void {
   const { receipt, log } = core
   if (receipt?.kind !== 'received' || core.loads.size > 0) return
@@ -164,7 +164,7 @@ export function restore(core: Core): void {
   core.outbox.restore(receipt.snapshot)
 }
 
-/** Null: there was no membership yet. Undefined: the membership is not valid. */
+/** Decodes the membership of a snapshot. Null: there was no membership yet. Undefined: the membership is not valid. */
 function snapshotMembership(core: Core, snapshot: SnapshotMeta): RaftMembership | null | undefined {
   if (snapshot.membershipIndex === 0) return null
   if (snapshot.membershipIndex > snapshot.index) return undefined

@@ -182,7 +182,7 @@ export function leaderOrDrop(core: Core, context: number, request: 'read' | 'cha
   return role
 }
 
-/** Respond to a request of the host that has no effect. */
+/** Responds to a request of the host that has no effect. */
 export function drop(
   core: Core,
   context: number,

@@ -29,7 +29,7 @@ export class TermIndex {
     this.#terms.push(term)
   }
 
-  /** Forget all entries from `from` on. `from` is above the base. */
+  /** Forgets all entries from `from` on. `from` is above the base. */
   truncate(from: Index): void {
     while (this.#starts.length > 1 && this.lastStart >= from) {
       this.#starts.pop()

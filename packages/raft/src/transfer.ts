@@ -26,7 +26,10 @@ export function handleTransfer(core: Core, to: NodeId | null, context: number): 
   leader.dirty = true
 }
 
-/** Tell the other voter to campaign, once it has all entries (P24). Repeat this after each heartbeat. */
+/**
+ * Tells the other voter to campaign, once it has all entries (P24). Each heartbeat clears `told`, so the request is
+ * repeated.
+ */
 export function advanceTransfer(core: Core, leader: LeaderState): void {
   const { transfer } = leader
   if (transfer === null || transfer.told) return

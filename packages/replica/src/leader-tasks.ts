@@ -23,7 +23,7 @@ export class LeaderTasks {
     this.#pauseMs = pauseMs
   }
 
-  /** Start this leader task at the beginning of each leadership of this peer. */
+  /** Starts this leader task at the beginning of each leadership of this peer. */
   add(leaderTask: LeaderTask): void {
     this.#leaderTasks.add(leaderTask)
     if (this.#ending !== null) this.#start(leaderTask, this.#ending.signal)

@@ -15,13 +15,13 @@ export interface Clock {
   nowMs(): number
   /** Unix milliseconds. */
   wallMs(): number
-  /** Call `callback` once, after `delayMs`. Returns a function that cancels the timer. */
+  /** Calls `callback` once, after `delayMs`. Returns a function that cancels the timer. */
   setTimer(delayMs: number, callback: () => void): () => void
 }
 
 /** Decides when the loop of the driver runs. A simulator has its own scheduler, with virtual time. */
 export interface Scheduler {
-  /** Run `task` once, soon, never before the call returns. Tasks run in the order of their calls. */
+  /** Runs `task` once, soon, never before the call returns. Tasks run in the order of their calls. */
   schedule(task: () => void): void
 }
 

@@ -418,7 +418,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
   }
 
   /**
-   * Wait for a write, and halt this peer if the write fails. If the storage only refuses the write, the peer goes on.
+   * Waits for a write, and halts this peer if the write fails. If the storage only refuses the write, the peer goes on.
    */
   async orHalt<Value>(write: Promise<Value>): Promise<Value> {
     try {
@@ -540,7 +540,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
     if (cluster !== null && !this.#isDuplicated) this.#handler.abandoned(cluster, cause)
   }
 
-  /** Store the addresses of the other members, in case the database is lost. */
+  /** Stores the addresses of the other members, in case the database is lost. */
   #rememberCluster(): void {
     const { storage } = this
     const { membership, membershipIndex } = this.meta

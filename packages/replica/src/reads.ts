@@ -127,7 +127,7 @@ export class Reader {
     }
   }
 
-  /** Ask the leader again when the last request has failed. Call this at every tick. */
+  /** Asks the leader again when the last request has failed. Call this at every tick. */
   tick(): void {
     if (this.#runtime.clock.nowMs() >= this.#retryAtMs) this.#askLeader()
   }
@@ -138,7 +138,7 @@ export class Reader {
     this.#askLeader()
   }
 
-  /** Close all views. Later reads fail. */
+  /** Closes all views. Later reads fail. */
   async close(cause: Error = new StoppedError('this peer has stopped')): Promise<void> {
     this.#stopping.abort(cause)
     await Promise.all([...this.#views].map((view) => view.close()))

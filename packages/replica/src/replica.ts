@@ -188,7 +188,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   }
 
   /**
-   * Take part in the cluster. Resolves once this peer has applied all entries that it knows to be committed. Does not
+   * Takes part in the cluster. Resolves once this peer has applied all entries that it knows to be committed. Does not
    * wait for a leader, unless the state is lost and has to come as a snapshot. If you call `stop` meanwhile, it
    * resolves early, and the tables of `all` may still be empty.
    */

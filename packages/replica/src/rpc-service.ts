@@ -42,7 +42,7 @@ interface Served {
 /** A working leader can end the other obstacles, or they do not keep a member from confirming entries. */
 const LOCAL_FAULTS = new Set<Obstacle['kind'] | undefined>(['disk', 'unreadable', 'snapshot-failed'])
 
-/** Begin to handle calls. Returns a function that ends this. */
+/** Begins to handle calls. Returns a function that ends this. */
 export function serve(rpc: Rpc, served: Served): () => void {
   const { runtime, self } = served
   const handlers = [

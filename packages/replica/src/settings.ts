@@ -93,7 +93,7 @@ export const DEFAULT_LIMITS = Object.freeze({
   compactAfterBytes: 64 * 1024 * 1024,
   /** Entries kept for slow followers when the log is compacted. */
   trailingEntries: 10_000,
-  /** The leader keeps up to about so many bytes of the log for members that are catching up. */
+  /** The leader keeps up to about this many bytes of the log for members that are catching up. */
   maxRetainedBytes: 512 * 1024 * 1024,
   /** The largest backup file for a rollback. Each member stores it until the switch. */
   maxRollbackBytes: 1024 * 1024 * 1024,

@@ -56,9 +56,14 @@ export type RowName = readonly [table: Table<unknown>, key: Key]
 
 /** The state with the changes of all earlier commands. It can be used only until `apply` returns. */
 export interface Rows {
-  /** Undefined: no such row. If you change the value, `set` it; otherwise the command is refused. */
+  /**
+   * The value of a row. Undefined: no such row. If you change the value, `set` it; otherwise the command is refused.
+   */
   get<Value>(table: Table<Value>, key: Key): Value | undefined
-  /** Undefined deletes the row. If the key or the value is too large, the command is refused and changes nothing. */
+  /**
+   * Writes a row. The value undefined deletes the row. If the key or the value is too large, the command is refused and
+   * changes nothing.
+   */
   set<Value>(table: Table<Value>, key: Key, value: NoInfer<Value> | undefined): void
 }
 

@@ -10,7 +10,7 @@ import type { RaftRuntime } from './raft-runtime.ts'
 import { findSkipped, RING_SIZE, SKIPPED, skippedKey, type SkippedRow } from './state/skipped-commands.ts'
 import { isRollback } from './state/staged-backup.ts'
 
-/** A watch holds about so many bytes of the log at a time. */
+/** A watch holds about this many bytes of the log at a time. */
 const READ_BYTES = 64 * 1024
 /** An ordinary election takes fewer election timeouts. See `WatchOptions.requireLeader`. */
 const LEADER_WAIT_ELECTION_TIMEOUTS = 3
@@ -139,7 +139,7 @@ async function readEntries<Command>(
   return decoded
 }
 
-/** Undefined: no command of this entry took effect. */
+/** The commands of an entry that took effect. Undefined: there are none. */
 function selectCommands<Command>(
   decoded: DecodedEntry<Command>,
   skippedRow: SkippedRow | undefined,

@@ -73,7 +73,7 @@ export class ClusterFile {
     await this.#change(() => this.#write(record))
   }
 
-  /** Store where the cluster is now. Changes nothing if the database must not be used again. */
+  /** Stores where the cluster is now. Changes nothing if the database must not be used again. */
   async remember(record: ClusterRecord): Promise<void> {
     await this.#change(async () => {
       const isNews = this.#status === 'in-use' && !isDeepStrictEqual(record, this.#record)
@@ -82,8 +82,8 @@ export class ClusterFile {
   }
 
   /**
-   * Note that the present database must not be used again. Returns null if the peer cannot rejoin its cluster: then it
-   * keeps the database.
+   * Records that the present database must not be used again. Returns null if the peer cannot rejoin its cluster: then
+   * it keeps the database.
    */
   async abandon(): Promise<KnownCluster | null> {
     return await this.#change(async () => {

@@ -26,7 +26,7 @@ const FIRST_STATE = 1
 type WriteRows = (state: Pick<StateReceiver, 'write'>) => Promise<StateMeta>
 
 /**
- * Create the databases of a peer. They are created in a temporary directory, which is then renamed. So after a crash,
+ * Creates the databases of a peer. They are created in a temporary directory, which is then renamed. So after a crash,
  * there are all or none.
  *
  * @example
@@ -154,7 +154,7 @@ export function newLog({
   ]
 }
 
-/** Create a database with this content. */
+/** Creates a database with this content. */
 export async function fill(
   environment: KeyValueEnvironment,
   path: string,

@@ -25,7 +25,7 @@ export class FailStop {
     return this.#failure instanceof StorageFailedError
   }
 
-  /** Call `listener` after the first failure, or at once if there was one. */
+  /** Calls `listener` after the first failure, or at once if there was one. */
   onFailure(listener: (failure: Failure) => void): void {
     this.#listener = listener
     if (this.#failure !== null) listener(this.#failure)
@@ -43,7 +43,7 @@ export class FailStop {
     return this.fail(new StorageFailedError(`${why}; this peer is read-only until ${advice}`, { cause }))
   }
 
-  /** Return the result of a read. If the read has found damage, nothing more is written. */
+  /** Returns the result of a read. If the read has found damage, nothing more is written. */
   async guard<Value>(part: Part, reading: Promise<Value>): Promise<Value> {
     try {
       return await reading
@@ -58,7 +58,7 @@ export class FailStop {
     return err instanceof CorruptError ? this.fail(new Loss(err.message, { cause: err })) : err
   }
 
-  /** Refuse all writes from now on. Returns the first failure. */
+  /** Refuses all writes from now on. Returns the first failure. */
   fail(failure: Failure): Failure {
     if (this.#failure === null) {
       this.#failure = failure

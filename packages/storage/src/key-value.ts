@@ -69,7 +69,7 @@ export interface KeyValueStore extends KeyValueReader {
   /** As `get`, but blocks the thread while the disk reads. */
   getSync(key: Uint8Array): Uint8Array | undefined
   /**
-   * Carry out all operations or none. Batches take effect in the order of the calls.
+   * Carries out all operations or none. Batches take effect in the order of the calls.
    *
    * With `sync`, this batch and all earlier ones are on disk when the promise resolves. After a failed batch, all later
    * ones fail with the same error. If the disk is full, the error has the code ENOSPC or EDQUOT.
@@ -78,7 +78,7 @@ export interface KeyValueStore extends KeyValueReader {
   /** Contains all finished batches, and perhaps some that are still being written. */
   snapshot(): KeyValueSnapshot
   /**
-   * Compare the files with their checksums, which normal reads do not do. Files that were checked before are skipped.
+   * Compares the files with their checksums, which normal reads do not do. Files that were checked before are skipped.
    *
    * @throws {CorruptError} when a file is damaged.
    */
@@ -125,7 +125,7 @@ export interface KeyValueEnvironment {
   /** Sorted names of the databases in a directory; null if the directory does not exist. */
   list(directory: string): Promise<readonly string[] | null>
   /**
-   * Open `<directory>/<name>`. Everything in the open database is on disk, also a batch whose sync has failed before.
+   * Opens `<directory>/<name>`. Everything in the open database is on disk, also a batch whose sync has failed before.
    *
    * @throws {DatabaseMissingError} when it does not exist.
    * @throws {LockedError} when another process uses it.
@@ -134,10 +134,10 @@ export interface KeyValueEnvironment {
   open(name: string, options: OpenOptions): Promise<KeyValueStore>
   /** The content of a small file; null if it does not exist. */
   readFile(name: string): Promise<Uint8Array | null>
-  /** Replace a file. After a crash, there is the old file or the new one. */
+  /** Replaces a file. After a crash, there is the old file or the new one. */
   writeFile(name: string, content: Uint8Array): Promise<void>
-  /** Delete a closed database, or a directory of closed databases. It does not have to exist. */
+  /** Deletes a closed database, or a directory of closed databases. It does not have to exist. */
   remove(path: string): Promise<void>
-  /** Rename a directory of closed databases. `to` must not exist. */
+  /** Renames a directory of closed databases. `to` must not exist. */
   rename(from: string, to: string): Promise<void>
 }

@@ -16,7 +16,7 @@ interface DirectoryLock {
 }
 
 /**
- * Lock a data directory with the empty file `lock.sqlite` in it. The kernel releases the lock when the process ends,
+ * Locks a data directory with the empty file `lock.sqlite` in it. The kernel releases the lock when the process ends,
  * even after a crash. Other code of this process must not open that file, because closing it would release the lock,
  * too.
  *

@@ -78,8 +78,8 @@ interface OpenState {
 const MAY_HAVE_LOST = 'it may have lost data that this peer had confirmed'
 
 /**
- * Open the databases that `createStorage` has made. If the log is damaged, only the state can be read. New ones replace
- * them after `allowReplacement`, or if nothing can be read.
+ * Opens the databases that `createStorage` has made. If the log is damaged, only the state can be read. New ones
+ * replace them after `allowReplacement`, or if nothing can be read.
  *
  * @throws {NotFoundError} when there are none.
  * @throws {StorageFormatError} when another program or a newer version has made them.
@@ -273,7 +273,7 @@ function noStateError({ environment, advise }: OpenContext, damage = 'this peer 
   return diagnosedError(DamagedStateError, fact, { code: 'state-damaged', directory: environment.location }, advise)
 }
 
-/** Delete what a crash has left. Call this only after log and state were checked. */
+/** Deletes what a crash has left. Call this only after log and state were checked. */
 async function removeLeftovers(environment: KeyValueEnvironment, current: string): Promise<void> {
   for (const name of (await environment.list(DIRECTORY)) ?? []) {
     if (stateNumberOf(name) !== null && name !== current) await environment.remove(databasePath(name))
@@ -281,7 +281,7 @@ async function removeLeftovers(environment: KeyValueEnvironment, current: string
   await environment.remove(CREATING_DIRECTORY)
 }
 
-/** Open the newest state that is not damaged. Every write fails with `failure`. Null: all states are damaged. */
+/** Opens the newest state that is not damaged. Every write fails with `failure`. Null: all states are damaged. */
 async function openReadOnly(
   { environment, clusterFile }: OpenContext,
   failure: DataLossError,

@@ -15,14 +15,14 @@ export interface Storage extends PeerDatabase {
   /** Slowly compare the data on disk with its checksums. Damage is reported to `onFailure`, not thrown. */
   check(options: CheckOptions): Promise<void>
   /**
-   * Make this empty database the first one of a new cluster. After a crash, this has happened completely or not at all.
-   * Then close and open the storage.
+   * Makes this empty database the first one of a new cluster. After a crash, this has happened completely or not at
+   * all. The caller must then close and open the storage.
    */
   found(cluster: NonNullable<StorageInit['cluster']>): Promise<void>
   /**
-   * Go on without the other members: the log ends with this membership, in a new term and a new epoch, and all entries
-   * are committed. After a crash, this has happened completely or not at all. If the log is damaged, a new one begins
-   * after the state. Then close and open the storage.
+   * Goes on without the other members: the log ends with this membership, in a new term and a new epoch, and all
+   * entries are committed. After a crash, this has happened completely or not at all. If the log is damaged, a new one
+   * begins after the state. The caller must then close and open the storage.
    *
    * @param next.epoch - later than the present one.
    * @param next.membership - the data of the entry. `voter` is its only voter.

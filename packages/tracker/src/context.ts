@@ -78,7 +78,7 @@ export const TRACKER_DEFAULTS = {
   silentMs: 10_000,
   /** How long each holder of a pin waits for the one before it to report its copy. */
   reportTurnMs: 2_000,
-  /** The pause between two looks at the quotas of stopped pins. */
+  /** The pause between two checks of the quotas of stopped pins. */
   quotaPauseMs: 1_000,
   /** Null: no scrub. */
   scrub: null as ScrubSettings | null,

@@ -1,4 +1,4 @@
-/** Turns the counts of the store and the running attempts into the figures that a peer reports. */
+/** Turns the counts of the store and the running attempts into the numbers that a peer reports. */
 import type { PinCounts, PinStatus } from '@pinset/interface'
 import { sumBy } from '@pinset/model'
 

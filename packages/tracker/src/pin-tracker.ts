@@ -630,7 +630,7 @@ function keepsCopy(row: KnownCopy | undefined, { mode }: Pin): boolean {
 }
 
 /**
- * The row of a missed change knows no earlier copy, and a guess or an error skips the look at the node. So only an
+ * The row of a missed change knows no earlier copy, and a guess or an error skips the check on the node. So only an
  * attempt shows that blocks are missing.
  */
 function mayHideCopy(row: KnownCopy | undefined, attempt: Attempt | undefined): boolean {

@@ -23,7 +23,7 @@ const MAX_PEERS = 1_000
 const MAX_OUTDATED = 16
 /** For each peer. A new member may dial all addresses of this peer at once. */
 const MAX_WAITING = 16
-/** A process counts as dead after so many checks. They are counted, not timed, because this process may stall too. */
+/** A process counts as dead after this many checks. They are counted, not timed, because this process may stall too. */
 const SILENT_CHECKS = 3
 /** The process must also be silent for longer than the pause between two keep-alives. */
 const SILENT_ELECTION_TIMEOUTS = 5

@@ -2,7 +2,7 @@
 import { type HashName, InvalidRequestError, type ProfileName, type UnixfsOptions } from '@pinset/interface'
 import { type Chunker, parseChunker } from '@pinset/model'
 
-/** Everything that decides about a CID. Equal settings give equal CIDs. */
+/** All settings that affect a CID. Equal settings give equal CIDs. */
 export interface Settings {
   readonly cidVersion: 0 | 1
   readonly hash: HashName

@@ -81,7 +81,7 @@ export function ownContent(owned: Owned, scope: Scope): IpfsContent {
 async function isReadable(owned: Owned, cid: CID, extent: Extent, { signal }: AbortOptions = {}): Promise<boolean> {
   const isEnough = ({ mode }: Pin): boolean => mode === 'recursive' || extent === 'root-block' || cid.code === raw.code
   const findPins = async (): Promise<readonly Pin[]> => {
-    // The address of a site and a request for blocks have version 1 of the CID, also if the pin has version 0.
+    // The host name of a website and a request for blocks use version 1 of the CID, also if the pin has version 0.
     const { records } = await findOwn(owned, bothVersionsOf(cid), { signal })
     return records.flatMap((record) => record?.pin ?? [])
   }

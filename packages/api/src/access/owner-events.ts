@@ -4,7 +4,7 @@ import { allocationsOf, mergeRequests, ownedBy, visibilityOf } from '@pinset/mod
 
 /** Like `Cluster.watch`. */
 export async function* ownEvents(events: AsyncIterable<ClusterEvent>, owner: string): AsyncGenerator<ClusterEvent> {
-  // A change waits for the next one of its revision, because `more` must count only the changes of this owner.
+  // Hold each change back until the next one of its revision, because `more` must count only the changes of this owner.
   let pending: PinsetChange | undefined
   for await (const event of events) {
     if (event.kind === 'pin' || event.kind === 'unpin') {
@@ -25,7 +25,10 @@ export async function* ownEvents(events: AsyncIterable<ClusterEvent>, owner: str
   }
 }
 
-/** Hides how many pins the members have. `allocatedPins` becomes 0 or 1, because clients need to know that much. */
+/**
+ * Hides how many pins the members have. `allocatedPins` becomes 0 or 1, because clients need to know whether a member
+ * has any.
+ */
 export function withoutCounts(members: readonly MemberStatus[]): readonly MemberStatus[] {
   return members.map((member) => ({ ...member, allocatedPins: Math.min(1, member.allocatedPins) }))
 }

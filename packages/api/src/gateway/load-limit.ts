@@ -2,7 +2,7 @@
  * Keeps many requests together from stalling the peer, or from using up its heap. The limits of a stream apply only to
  * one request.
  *
- * Decoded links need more than ten times the memory of their block, so even a large honest folder is expensive if a
+ * Decoded links need more than ten times the memory of their block, so even a large, harmless folder is expensive if a
  * thousand visitors list it.
  */
 import { type GetBlock, isLeaf } from '@pinset/dag'
@@ -11,7 +11,7 @@ import { pause } from '@pinset/resources'
 import { getHeapStatistics } from 'node:v8'
 
 const MAX_HEAP_BYTES = Math.min(getHeapStatistics().heap_size_limit / 2, 1 << 30)
-/** Every request may read this much in blocks with links, so ordinary sites work while memory is short. */
+/** Every request may read this many bytes of blocks with links, so ordinary websites work while memory is short. */
 const FREE_LINK_BYTES = 32 << 10
 /** Such a block is quick to decode. */
 const SMALL_BLOCK_BYTES = 8 << 10

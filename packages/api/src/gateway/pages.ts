@@ -128,7 +128,7 @@ function heading(title: string, target: Target): string {
   const { cid, names } = target
   if (title === target.title && names.length === 0) return beginning(title)
 
-  // The root of a site changes, and the ETag of this page does not.
+  // The root of a website changes, and the ETag of this page does not.
   const steps = [isMutable(target) ? 'Home' : (target.title ?? cid.toString()), ...names].map((name, depth) =>
     depth === names.length || names.length - depth > MAX_FIELD_DEPTH
       ? escapeHtml(name)

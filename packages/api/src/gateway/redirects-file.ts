@@ -22,7 +22,7 @@ const PAGE_STATUSES = [200, 404, 410, 451]
 /** What the first matching rule says. */
 export type Outcome =
   | { readonly kind: 'redirect'; readonly status: number; readonly location: string }
-  /** Send another file of the same site. */
+  /** Send another file of the same website. */
   | { readonly kind: 'page'; readonly status: number; readonly names: readonly string[] }
   | { readonly kind: 'invalid'; readonly reason: string }
 

@@ -31,7 +31,7 @@ export function notModified(request: IncomingHttpHeaders, headers: TaggedHeaders
 /**
  * Responds with a file, or with the range of it that the client has asked for.
  *
- * @param status - an error page of a site has another status than 200. It is always sent whole.
+ * @param status - an error page of a website has another status than 200. It is always sent whole.
  */
 export function bytesResponse(
   { method, headers: request }: IncomingMessage,
@@ -71,7 +71,7 @@ export function disposition(type: 'inline' | 'attachment', name: string): Respon
   return { 'content-disposition': name === '' ? type : `${type}; filename="${ascii}"; filename*=UTF-8''${encoded}` }
 }
 
-/** No cache may keep the redirect, because it may depend on headers, or on the version of a site. */
+/** No cache may keep the redirect, because it may depend on headers, or on the version of a website. */
 export function redirect(status: number, location: string): ApiResponse<never> {
   return { kind: 'empty', status, headers: { location, 'cache-control': 'no-store' } }
 }

@@ -114,7 +114,7 @@ export async function serveSignedUrl(
 ): Promise<ApiResponse<never>> {
   const check = async (): Promise<{ root: CID; above: string[] }> => {
     const { requestId, path, signer, epoch } = checkSignature(cluster, signature, raw)
-    // A change that the restore has lost may have ended an older signed URL.
+    // An older signed URL may have been revoked by a change that the restore has lost.
     if (cluster.isOnHold() && epoch !== cluster.clusterStatus().epoch) throw new OnHoldError(ON_HOLD)
 
     const found = await findShared(cluster, requestId, seesAllOwners(signer.scope) ? undefined : signer.owner, signal)
@@ -146,7 +146,10 @@ export async function serveSignedUrl(
   return { ...response, headers: { ...response.headers, ...HEADERS } }
 }
 
-/** Undefined: there is no such request, or its pin has only the first block. */
+/**
+ * Finds the pin request that a signed URL opens. Undefined: there is no such request, or its pin has only the first
+ * block.
+ */
 async function findShared(
   cluster: SignedUrlCluster,
   requestId: string,

@@ -24,7 +24,7 @@ export function readCertificate({ cert, key }: TlsFiles): SecureContextOptions {
   }
 }
 
-/** Reads the files of `tls` again when one of them has changed. It looks every `certificateCheckMs`. */
+/** Reads the files of `tls` again when one of them has changed. It checks them every `certificateCheckMs`. */
 export const certificateReload = fastifyPlugin<ApiSettings & { readonly logger: Logger }>(async (app, options) => {
   const { tls, certificateCheckMs: interval, logger } = options
   if (tls === null) return

@@ -145,7 +145,7 @@ export function discardRest(reply: FastifyReply, lingerMs: number): void {
 /**
  * Limits the unfinished requests of a connection. Node.js has no option for this, and its event `request` cannot stop
  * the parser. So this function wraps the undocumented callback `parser.onIncoming`, where the result -1 stops it. If a
- * release of Node.js changes the callback, `public-gateway.test.ts` fails.
+ * release of Node.js changes the callback, `public-gateway.long.test.ts` fails.
  */
 function limitPipelining(socket: Socket, connection: Connection): void {
   type OnIncoming = (request: IncomingMessage, keepAlive: boolean) => number

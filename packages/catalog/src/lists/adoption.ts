@@ -4,7 +4,7 @@
  *
  * 1. It asks all members which pins their nodes have. These peers get the allocations.
  * 2. It records the pins.
- * 3. It lets the members adopt the unnamed pins of their Kubos. See `adopted-pins.ts`.
+ * 3. It lets the members adopt the unnamed pins of their Kubos. See `adopted-pins.ts` in `@pinset/ipfs-connector`.
  *
  * If an import stops between two steps, no Kubo loses a pin. A repeated import does all steps again, also for pins that
  * are recorded.

@@ -7,7 +7,7 @@ import { raceSignal } from 'race-signal'
 
 import { readRemoved } from './removed-list.ts'
 
-/** After so many new removals, the list is read again. It may have forgotten old ones. */
+/** After this many new removals, the list is read again. It may have forgotten old ones. */
 const MAX_ADDED = 200_000
 
 export class RemovedCids implements Startable {

@@ -24,7 +24,7 @@ import { countVersions, type ReadName } from './read-name.ts'
 import type { VersionComponents } from './request-store.ts'
 import { noVersion } from './retention.ts'
 
-/** So many of the longest CIDs fit into a command. */
+/** This many of the longest CIDs fit into a command. */
 const CIDS_IN_STEP = 100
 /** The CIDs are kept in memory. */
 const MAX_CIDS = 100_000

@@ -47,7 +47,7 @@ export function sourceOf([first = '', ...others]: readonly string[]): string {
  * Checks all pins of a command, before anything is sent.
  *
  * @returns the newest versions of their names.
- * @throws {CommandError} when two paths have one name, a name has another source, or a folder belongs to a site with
+ * @throws {CommandError} when two paths have one name, a name has another source, or a folder belongs to a website with
  *   another name. The error names the option that allows the upload.
  */
 export async function checkPlannedPins(
@@ -94,7 +94,7 @@ export async function checkPlannedPins(
 }
 
 /**
- * After a rename, a script that adds the folder as before would start a new name, and the site would get no update.
+ * After a rename, a script that adds the folder as before would start a new name, and the website would get no update.
  * The cluster has no index of sources, so this checks only names with a domain.
  */
 async function checkNoSite({ client, names }: Context, newFolders: readonly PlannedPin[]): Promise<void> {
@@ -102,7 +102,7 @@ async function checkNoSite({ client, names }: Context, newFolders: readonly Plan
 
   const owner = await names.owner()
   const sources = new Set(newFolders.map(({ paths }) => sourceOf(paths)))
-  // A peer without this feature has no sites.
+  // A peer without this feature has no websites.
   const domains = await Array.fromAsync(take(client.domains({ owner }), MAX_CHECKED_DOMAINS)).catch(() => [])
 
   for (const name of new Set(domains.map((domain) => domain.name))) {

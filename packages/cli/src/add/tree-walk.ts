@@ -1,8 +1,8 @@
 /**
  * Builds the DAG of some files and folders, in one pass.
  *
- * A file is not read if the stat cache knows it and the peer has its whole DAG. One question about a directory answers
- * for everything that was in it, so an unchanged folder needs one request.
+ * A file is not read if the stat cache knows it and the peer has its whole DAG. One request about a directory covers
+ * everything that was in it, so an unchanged folder needs one request.
  */
 import type { AddedEntry } from '@pinset/interface'
 import { cidFromBytes } from '@pinset/model'

@@ -17,7 +17,7 @@ import { confirm } from '../views/confirm.ts'
 import { waitForList } from '../wait-for-list.ts'
 import { WAIT_OPTIONS } from './wait-flags.ts'
 
-/** Without `--json`, the command names so many refused lines. */
+/** Without `--json`, the command names this many refused lines. */
 const MOST_NAMED = 20
 /** HOST:PORT, or a multiaddr such as the one that Kubo prints for its API. */
 const ADDRESS = /^[\w.-]+:\d+$|^\/(?:ip[46]|dns[46]?)\//u

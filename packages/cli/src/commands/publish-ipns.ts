@@ -34,7 +34,7 @@ interface KeyFlags {
  */
 export async function publishIpns(context: Context, what: NewPublication, flags: KeyFlags): Promise<void> {
   if (flags.exportKey !== undefined) {
-    // Only a write shows that the folder exists, may be written, and has room.
+    // Only a write shows that the folder exists, may be written, and has free space.
     await writeKeyFile(flags.exportKey, Buffer.alloc(1))
     await rm(flags.exportKey)
   }

@@ -127,7 +127,7 @@ async function rollback(
 }
 
 /**
- * People roll back to take something off their site, but a rollback hides nothing.
+ * People roll back to take something off their website, but a rollback hides nothing.
  *
  * @param others - the versions with other content, the newest first.
  */

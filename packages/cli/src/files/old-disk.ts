@@ -14,7 +14,7 @@ import { copyPins } from './remote-source.ts'
 type OldPin = Pick<ListedPin, 'cid' | 'name' | 'visibility' | 'owner' | 'nameSettings'>
 
 interface OldDisk extends Required<Pick<Source, 'title' | 'getBlock'>>, Disposable {
-  /** Undefined: the disk has only blocks. */
+  /** The pins that the disk lists. Undefined: the disk has only blocks. */
   listPins(): Promise<readonly OldPin[] | undefined>
   /** False: the disk lists only the pins of one IPFS node. */
   readonly hasWholePinset: boolean

@@ -1,4 +1,4 @@
-/** Finds the symbolic links of a site. Only its first block shows that an entry is a link. */
+/** Finds the symbolic links of a website. Only its first block shows that an entry is a link. */
 import { DAG_PB, DagWalk, type GetBlock } from '@pinset/dag'
 import { decodeNode } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
@@ -7,7 +7,7 @@ import type { Context } from '../context.ts'
 import { SymlinkList } from '../views/symlink-list.ts'
 import { runningSource } from './content-source.ts'
 
-/** A warning must not cost the download of a large site. */
+/** A warning must not cost the download of a large website. */
 const LIMITS = { maxBlocks: 100_000, maxBytes: 256 << 20 }
 
 /**

@@ -156,7 +156,7 @@ function withInlineSize<Request extends PinRequest>(request: Request): Request {
 }
 
 /**
- * Explains with figures why a quota has refused a pin.
+ * Explains with numbers why a quota has refused a pin.
  *
  * @throws {QuotaExceededError} when a quota has caused the refusal.
  */

@@ -50,7 +50,7 @@ const UNUSED: OwnerRow = Object.freeze({
 })
 /** How far creation times may run ahead of the leader's clock to stay unique. */
 const MAX_AHEAD_MS = 10_000
-/** So much metadata of each request is free. So content as large as a quota fits with the usual options. */
+/** This much metadata of each request is free. So content as large as a quota fits with the usual options. */
 const FREE_METADATA_BYTES = 500
 
 /** By owner. The empty owner means the administrators. */

@@ -125,7 +125,7 @@ function checkQuota({ request, before, after, rows }: PlannedChange): Failure | 
   return findQuotaRefusal(rows, request.owner, before, after)
 }
 
-/** A sharded pin names no peers, no shard is itself sharded, and the row of each shard has room. */
+/** A sharded pin names no peers, no shard is itself sharded, and the row of each shard stays within its size limit. */
 function checkShardRows({ after, shardChanges: changes }: PlannedChange): Failure | undefined {
   if (after.pin.placement.kind !== 'shards') return undefined
   if (after.pin.userAllocations.length > 0) return refusedBy('shards-on-named-peers')

@@ -40,7 +40,10 @@ export function decodePinRow(value: Uint8Array): PinRow {
   return withShards(createdIndex === 0 ? row : { ...row, createdIndex }, shards.length === 0 ? undefined : shards)
 }
 
-/** The size of a row, with room for its report. Nothing could refuse a report that makes the row too large. */
+/**
+ * The size of a row, including the bytes that its report may add. Nothing could refuse a report that makes the row too
+ * large.
+ */
 export function reservedRowBytes(row: PinRow): number {
   return encodePinRow(row).length + REPORT_BYTES * row.requests.filter(awaitsProvenance).length
 }

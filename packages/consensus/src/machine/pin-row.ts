@@ -135,7 +135,7 @@ export function selectedBy({ owner, requestId }: Removal, row: PinRow | undefine
   return requestId === undefined ? owned : owned.filter((request) => requestIdOf(request) === requestId)
 }
 
-/** Undefined: no request is left. */
+/** The row after these requests are removed. Undefined: no request is left. */
 export function withoutRequests(
   row: PinRow,
   removed: readonly StoredRequest[],

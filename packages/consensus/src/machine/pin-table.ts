@@ -173,7 +173,7 @@ export class PinWriter {
     return true
   }
 
-  /** A shard gets its visibility from its root. And a private version would take the site of a public name down. */
+  /** A shard gets its visibility from its root. And a private version would take the website of a public name down. */
   readonly #mayHide = (request: StoredRequest): boolean =>
     request.owner !== SHARD_OWNER && this.names.settingsOf(request)?.visibility !== 'public'
 

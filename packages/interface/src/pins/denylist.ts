@@ -6,9 +6,9 @@ import type { AbortOptions } from '../options.ts'
 export interface Denylist {
   /** The rules as rows of text, by the key of each row. Empty: there are no rules. */
   readonly rows: ReadonlyMap<string, string>
-  /** Whether a rule denies this block, or the path below it that has the segments `names`. */
+  /** Whether a rule denies this block, or the path below it whose segments are `names`. */
   denies(cid: CID, names?: readonly string[]): boolean
-  /** Whether a rule denies this IPNS key or domain, or the path below it that has the segments `names`. */
+  /** Whether a rule denies this IPNS key or domain, or the path below it whose segments are `names`. */
   deniesName(name: string, names?: readonly string[]): boolean
   /** Yields all rules in the format of IPIP-383. Rules about the same CID or name keep their order; others do not. */
   rules(): Iterable<string>

@@ -57,7 +57,10 @@ export interface NameConditions {
    * read the name again and retry.
    */
   readonly ifNameUnchangedSince?: number | undefined
-  /** The names that were read at `ifNameUnchangedSince`. A write into any other name with settings is a conflict. */
+  /**
+   * The names that the caller has read at `ifNameUnchangedSince`. A write to any other name that has settings is a
+   * conflict.
+   */
   readonly names?: readonly NameUpdate[] | undefined
   /**
    * Lets the state machine assign the number of a new version, unless the request is `UNNUMBERED`.

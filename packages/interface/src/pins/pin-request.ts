@@ -24,7 +24,7 @@ export interface PinRequest extends PinOptions {
   readonly owner?: string | undefined
   /** Unix milliseconds. Missing or 0: a new request gets the time of the leader. */
   readonly createdMs?: number | undefined
-  /** The number of this version. Missing or `UNNUMBERED`: it follows the previous version. */
+  /** The number of this version. Missing or `UNNUMBERED`: the number after that of the previous version. */
   readonly version?: number | undefined
   /** The version lacks some files, because they could not be read when the content was added. */
   readonly isPartial?: boolean | undefined
@@ -39,7 +39,8 @@ export interface PinRequest extends PinOptions {
   readonly bytes?: number | undefined
   /**
    * Peers whose IPFS nodes have the content. A new pin is allocated to them. For an upload with `bytes`, they are only
-   * a preference, because they may have only another version. Unlike `userAllocations`, this list is not stored.
+   * a preference, because they may store only another version of the content. Unlike `userAllocations`, this list is
+   * not stored.
    */
   readonly holders?: readonly PeerId[] | undefined
   /**
@@ -58,7 +59,7 @@ export const UNNUMBERED = 0
 /** The `modifiedIndex` of a CID that is not pinned. As `ifModifiedIndex`, it means "only if the CID is not pinned". */
 export const NOT_PINNED_INDEX = 0
 
-/** Lower than the revision of every write. It stands for "nothing was written", and for a peer without a pinset. */
+/** Lower than the revision of every write. It means that nothing was written, or that a peer has no pinset. */
 export const NO_REVISION = 0
 
 /** The owner of the pins that the cluster makes for its own use. Exports and imports leave them out. */
@@ -162,7 +163,9 @@ export interface OwnerUsage extends SizeSum {
   readonly owner: string
   /** The part of `bytes` that is large metadata of the requests, and not content. Missing: none. */
   readonly metadataBytes?: number
-  /** The bytes that are not counted in `bytes`, because the pins share blocks. Missing: none, or not measured. */
+  /**
+   * The bytes that were deducted from `bytes`, because the owner's pins share blocks. Missing: none, or not measured.
+   */
   readonly sharedBytes?: number
   /** The number of requests. */
   readonly pins: number

@@ -5,7 +5,7 @@ import type { NameConditions } from './name.ts'
 import type { PinRequest } from './pin-request.ts'
 import type { ContentLocation } from './shard.ts'
 
-/** The options that follow from the call of a client. */
+/** The options that come from the call of a client. */
 export interface PinWriteOptions extends WriteOptions {
   /**
    * Add a new request, even if the owner already has one with this name and CID. `createdMs` is then a lower limit for
@@ -24,8 +24,8 @@ export interface WriterRights {
   /** The writer is a feature of the cluster, so it may add requests of a reserved owner. */
   readonly isFeature?: boolean | undefined
   /**
-   * The writer has the scope `add`. The write must not change the retention or the visibility of what exists. It makes
-   * new content public only if `defaultVisibility` is `public`.
+   * The writer has the scope `add`. The write must not change the retention or the visibility of existing pins and
+   * names. It makes new content public only if `defaultVisibility` is `public`.
    */
   readonly onlyAdds?: boolean | undefined
   /** See `User.visibility`. It never publishes a private pin of the owner. */
@@ -46,5 +46,8 @@ export interface LogPinOptions extends PinWriteOptions, NameConditions, Omit<Upl
   readonly retriesOnConflict?: boolean | undefined
 }
 
-/** The options for the visibility gate: those for the log, and those from which it decides. */
+/**
+ * The options of a write through the visibility gate. The gate decides by `UploadFacts` and `WriterRights`, and passes
+ * `LogPinOptions` on to the log.
+ */
 export type GateOptions = LogPinOptions & UploadFacts & WriterRights

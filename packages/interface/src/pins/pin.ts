@@ -13,7 +13,7 @@ export const UNNAMED = ''
 
 /** The options that a user can choose. */
 export interface PinOptions {
-  /** The least and the greatest number of peers that keep a copy. Each may be `ALL_PEERS` or `DEFAULT_FACTOR`. */
+  /** The minimum and the maximum number of peers that keep a copy. Each may be `ALL_PEERS` or `DEFAULT_FACTOR`. */
   readonly replicationFactorMin: number
   readonly replicationFactorMax: number
   /** At most 1,024 bytes of UTF-8, or `UNNAMED`. */
@@ -55,8 +55,8 @@ export type Placement =
   | { readonly kind: 'shards'; readonly shards: readonly CID[] }
 
 /**
- * A CID in the replicated pinset. It stays while any request wants it, and has the strongest of their options. The name
- * and the metadata are those of the last written request that has some.
+ * A CID in the replicated pinset. It stays while it has requests, and has the strongest of their options. The name
+ * and the metadata are those of the last written request that sets them.
  */
 export interface Pin extends PinOptions {
   readonly cid: CID

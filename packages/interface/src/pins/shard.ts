@@ -1,9 +1,12 @@
-/** A pin that fits on too few machines is kept as _shards_, which are ordinary pins. See docs/decisions/shards.md. */
+/**
+ * A pin that is too large for enough of the peers is split into _shards_, which are ordinary pins. See
+ * docs/decisions/shards.md.
+ */
 import type { CID } from 'multiformats/cid'
 
 import type { PeerId } from '../peer.ts'
 
-/** The owner of the requests for shards. The name of each request is the CID of its root. */
+/** The owner of the requests for shards. The name of each request is the CID of the sharded pin. */
 export const SHARD_OWNER = 'pinset:shard'
 
 /** The greatest number of shards of one pin, including its top. */
@@ -44,7 +47,10 @@ export interface ShardHolder {
   /** The number of its shards, and their size. */
   readonly total: number
   readonly bytes: number
-  /** The number of these shards that it has completely, and the bytes that have arrived. 0 if it has not responded. */
+  /**
+   * The number of these shards that are complete on the peer, and the bytes that have arrived. 0 if it has not
+   * responded.
+   */
   readonly complete: number
   readonly arrivedBytes: number
 }

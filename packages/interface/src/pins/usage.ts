@@ -12,12 +12,14 @@ export interface SizeSum {
   readonly unknownSizes: number
 }
 
-/** The groups by which sizes are summed. */
+/** What a report of the usage can be grouped by. */
 export const USAGE_GROUPS = ['name', 'owner', 'peer'] as const
 /** One of `USAGE_GROUPS`. */
 export type UsageGroup = (typeof USAGE_GROUPS)[number]
 
-/** The size of the pins of one name, owner or peer. */
+/**
+ * The size of the pins of one name, owner or peer. "By name" and the like say for which `UsageGroup` a field is set.
+ */
 export interface Usage extends SizeSum {
   /** By name: the name; empty for the requests without one. By peer: the name of the peer. */
   readonly name?: string

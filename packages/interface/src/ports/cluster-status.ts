@@ -4,8 +4,8 @@ import type { PinDefaults } from '../pins/defaults.ts'
 import type { ReplicaStatus } from './replication.ts'
 
 /**
- * The cluster as this peer sees it. In the status of `Cluster`, `quorum.tolerates` also counts members that relay for
- * others.
+ * The cluster as this peer sees it. In `Cluster.clusterStatus`, `quorum.tolerates` also considers the failure of
+ * members that relay for others.
  */
 export interface ClusterStatus extends ReplicaStatus, PinDefaults {
   readonly members: readonly MemberStatus[]
@@ -67,9 +67,9 @@ export interface FeatureProblem {
   readonly subject: string
   /** A heading for people, which names the subject. */
   readonly title: string
-  /** When it has last worked, in Unix milliseconds. Null: not known. */
+  /** When the subject has last worked, in Unix milliseconds. Null: not known. */
   readonly lastSuccessMs: number | null
-  /** The cause. It must contain no times, because it becomes the label of a metric. */
+  /** The cause. It must contain no timestamps or durations, because it becomes the label of a metric. */
   readonly reason: string
   /** A whole sentence for people, with the subject and the reason. */
   readonly message: string

@@ -97,7 +97,9 @@ export interface Alert {
 export interface RemovalProgress {
   /** Pins that must still be reallocated. */
   readonly pins: number
-  /** Pins that the peer still has to hand over. With 0 pins and 0 copies, the other peers are checking their copies. */
+  /**
+   * Pins that the peer still has to hand over. If `pins` and `copies` are 0, the other peers are checking their copies.
+   */
   readonly copies: number
   /** The size of the pins that the other peers still have to fetch, as far as it is known. */
   readonly queuedBytes: number
@@ -171,7 +173,7 @@ export interface ListedPin extends PinRequest {
   readonly isNewest?: boolean | undefined
   /** For content that IPFS Cluster has split: the block that links to its shards. `adopt` takes their pins over too. */
   readonly shardIndex?: CID
-  /** The settings for a name that has no versions yet. They never make it public. */
+  /** The settings for a name that has no versions yet. They never make the name public. */
   readonly nameSettings?: NameSettings | undefined
 }
 
@@ -185,7 +187,7 @@ export interface PinListOptions extends Pick<PinWriteOptions, 'actor' | 'signal'
    */
   readonly replace?: boolean | undefined
   /**
-   * Also add and change versions of names that have settings. The settings stay. `replace` includes this, except for
+   * Also add and change versions of names that have settings. The settings stay. `replace` implies `merge`, except for
    * public names.
    */
   readonly merge?: boolean | undefined
@@ -198,13 +200,13 @@ export interface PinListOptions extends Pick<PinWriteOptions, 'actor' | 'signal'
   readonly adopt?: boolean | undefined
   /** Report the CIDs of the accepted pins in `PinManyProgress.pins`. */
   readonly cids?: boolean | undefined
-  /** `replace` removes only the requests of this owner. The list must have no others. */
+  /** `replace` removes only the requests of this owner. The list must have no requests of other owners. */
   readonly onlyOwner?: string | undefined
 }
 
 /** What a list with `adopt` has found on the IPFS nodes. With `dryRun`, the numbers are a forecast. */
 export interface AdoptionReport {
-  /** Unnamed pins on the Kubos that belong to the cluster now. */
+  /** Unnamed pins of the Kubos that the cluster has taken over. */
   readonly adopted: number
   /**
    * The adopted pins on peers outside of the allocations. They are removed when the allocated peers have verified their
@@ -257,7 +259,7 @@ export interface PinListProgress extends Pick<
   'recorded' | 'changed' | 'revision' | 'changes' | 'pins' | 'adoption'
 > {
   /**
-   * Number of all lines so far that need no pin: their pin has expired, is indirect, or belongs to a shard of IPFS
+   * The number of lines so far that need no pin: their pin has expired, is indirect, or belongs to a shard of IPFS
    * Cluster.
    */
   readonly skipped: number
@@ -281,8 +283,8 @@ export interface StatusFilter extends PinStatusOptions {
   readonly statuses?: readonly PinStatus[]
   readonly cids?: readonly CID[]
   /**
-   * Called for a peer that does not respond. A list with `statuses` then lacks the pins that only this peer has not
-   * finished.
+   * Called for a peer that does not respond. A list with `statuses` then lacks the pins that are unfinished only on
+   * that peer.
    */
   readonly onSilent?: ((peerId: PeerId) => void) | undefined
 }
@@ -355,7 +357,7 @@ export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
    * @throws {RefusedError} when the cluster has fewer peers than `min`.
    */
   setReplication(factors: ReplicationFactors, options?: AbortOptions): Promise<Written>
-  /** Sets whether added content is private or public, unless its upload says so. Existing pins do not change. */
+  /** Sets the visibility of uploads that do not choose one. Existing pins do not change. */
   setDefaultVisibility(visibility: Visibility, options?: AbortOptions): Promise<Written>
   /**
    * Validates the options as `pin` would, and changes nothing. Call this before an upload, to fail early.
@@ -388,8 +390,8 @@ export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
    * operation. If a pin cannot be recorded, it is refused and the others are recorded.
    *
    * Each request updates the stored request with the same CID, owner, name and date, or else is added. A request
-   * without a date updates the newest match. Dates before 1970 become the oldest date. Nothing is written for a request
-   * that is already as listed.
+   * without a date updates the newest match. Dates before 1970 become the earliest date that can be stored. Nothing is
+   * written for a request that is already as listed.
    *
    * The requests are read only as fast as they are recorded. If reading or recording fails, the last report has the
    * number of recorded pins, and then the error is thrown. It is safe to repeat the whole list.
@@ -491,13 +493,16 @@ export interface Cluster
   backup(options?: AbortOptions): AsyncIterable<Uint8Array>
   /** The leader, the members and the quorum, as this peer sees them. Reads only memory. */
   clusterStatus(): ClusterStatus
-  /** The metrics of this peer in the text format of Prometheus. `names` are those for `pinset_name_revision`. */
+  /**
+   * The metrics of this peer in the text format of Prometheus. `names` selects the pin names that get the metric
+   * `pinset_name_revision`.
+   */
   metrics(options?: AbortOptions & { readonly names?: readonly string[] | undefined }): Promise<string>
   /**
    * Follows everything that happens in the cluster, until the signal is aborted.
    *
-   * To have all pins at any time, list them first, with `state` on any peer. Then call this with `after` = the revision
-   * of the list, on the same or another peer. No change is missing, and none comes twice.
+   * To keep a mirror of the pinset, list the pins first, with `state` on any peer. Then call this with `after` = the
+   * revision of the list, on the same or another peer. No change is missing, and none comes twice.
    *
    * @throws {RevisionGoneError} when this peer does not know all changes since `after` any more, or when the caller
    *   reads too slowly. List the pins again.
@@ -514,7 +519,7 @@ export interface Cluster
   changes(after: number, until: number): readonly PinsetChange[] | undefined
   /**
    * Asks all members, and returns which machines can be taken away safely now. The verdicts cover every write that was
-   * acknowledged before the call. They are no lock, so take away only one machine at a time.
+   * acknowledged before the call. They reserve nothing, so take away only one machine at a time.
    */
   departures(options?: DepartureOptions): Promise<Departures>
   /** Whether the IPFS node of this peer has passed its last check. */

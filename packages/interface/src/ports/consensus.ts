@@ -29,7 +29,7 @@ import type { UnappliedEntries } from './unapplied.ts'
 /** The operation changed nothing, because somebody else has changed the pin. */
 export interface ConflictOutcome {
   readonly kind: 'conflict'
-  /** The current index of the pin. 0: the pin does not exist. */
+  /** The current `modifiedIndex` of the pin. 0: the pin does not exist. */
   readonly modifiedIndex: number
 }
 
@@ -115,7 +115,9 @@ export interface FoundPins {
   readonly records: readonly (PinRecord | undefined)[]
 }
 
-/** A point in the history of a pinset. Store both fields, because a recovery or a restore uses revisions again. */
+/**
+ * A point in the history of a pinset. Store both fields, because revisions are reused after a recovery or a restore.
+ */
 export interface PinsetPosition {
   /**
    * Identifies the cluster, its epoch, and the state database of this peer. So a position is valid only on this peer.
@@ -172,7 +174,7 @@ export interface PinsetView extends AsyncDisposable {
   ): { readonly allocated: number; readonly allocatedBytes: number; readonly everywhere: number } & SizeSum
   /** Pins in the order of their CID bytes. */
   pins(options?: PinsOptions): AsyncIterable<PinRecord>
-  /** The same pins, some hundred at a time, which is faster for long lists. No page is empty. */
+  /** The same pins, in pages of a few hundred, which is faster for long lists. No page is empty. */
   pages(options?: PinsOptions): AsyncIterable<readonly PinRecord[]>
   /** The records of these CIDs, in order. Undefined: not pinned. */
   find(cids: readonly CID[]): Promise<readonly (PinRecord | undefined)[]>
@@ -212,7 +214,8 @@ export interface PinChange {
   /** The content was just uploaded to a peer. */
   readonly isUpload?: boolean | undefined
   /**
-   * A holder has reported its copy. Only the size has changed, or requests without a visibility have become `private`.
+   * The change comes from a holder's report about its copy. Only the size has changed, or requests without a visibility
+   * have become `private`.
    */
   readonly isReport?: boolean | undefined
 }
@@ -379,8 +382,8 @@ export interface Consensus extends Replication {
    */
   isOnHold(): boolean
   /**
-   * The entries that were in the log at the start, but not in the state. A crash may have lost them from the state.
-   * Needs no quorum. Only the first call reads the log.
+   * The entries that were in the log when this peer started, but not in the state. They may have been applied before a
+   * crash that lost the last writes of the state. Needs no quorum. Only the first call reads the log.
    */
   unapplied(): Promise<UnappliedEntries>
   /**

@@ -2,7 +2,7 @@
 import type { StreamIdentity } from './admission.ts'
 import type { StateMeta, StateReceiver, StateStore } from './state-store.ts'
 
-/** The ids of a database and of its cluster. The cluster never changes once the peer has joined it. */
+/** The ids of a database and of its cluster. The cluster id never changes once the peer has joined. */
 export interface DatabaseIdentity extends StreamIdentity {
   /** The members when the peer joined the cluster, encoded by consensus. Empty if the peer created the cluster. */
   readonly admission: Uint8Array

@@ -7,7 +7,7 @@ import type { MemberSettingsChange } from '../suffrage.ts'
 /** The result of a write that is certainly in the log. */
 export interface Committed<Outcome> {
   readonly outcome: Outcome
-  /** The log index of the decision. A read with this `minRevision` sees it. */
+  /** The log index of the entry that decided the outcome. A read with this `minRevision` sees it. */
   readonly revision: number
 }
 
@@ -38,7 +38,10 @@ export interface MemberLog {
   readonly term: number
   /** The index of the last entry in its log. */
   readonly lastIndex: number
-  /** How many committed entries it has not applied yet. The highest commit index of all responding members counts. */
+  /**
+   * How many committed entries it has not applied yet. Measured against the highest commit index of all responding
+   * members.
+   */
   readonly lag: number
   /** The index up to which a snapshot has replaced its log. Null: it has the whole log. */
   readonly snapshotIndex: number | null
@@ -188,7 +191,7 @@ export interface Replication extends Startable {
   isDiverged(): boolean
   /**
    * If a majority of the voters has another state, saves the state of this peer in its folder `backups`, and replaces
-   * it by a snapshot of the leader. The log and the vote stay.
+   * it by a snapshot of the leader. The peer keeps its log and its vote.
    *
    * @param options.signal - ends the wait for the snapshot, which has no time limit.
    * @returns false if no difference is known, and nothing has changed.
@@ -210,8 +213,8 @@ export interface Replication extends Startable {
    * A lower and an upper bound for the current time, in Unix milliseconds, from the clocks of the voters. A recent jump
    * of this peer's clock may widen the bounds.
    *
-   * - `passedMs`: this time has certainly passed. Use it to delete something by its date.
-   * - `latestMs`: a later date comes from a wrong clock.
+   * - `passedMs`: this time has certainly passed. Use it to decide whether something has expired.
+   * - `latestMs`: any later time must come from a wrong clock.
    *
    * They are −Infinity and Infinity until a majority of the voters have sent their time.
    */

@@ -19,7 +19,7 @@ export interface RowKey {
   readonly key: Uint8Array
 }
 
-/** A row of the replicated state. Only the state machine can read its bytes. */
+/** A row of the replicated state. Only the state machine can decode its bytes. */
 export interface Row extends RowKey {
   /** At most `MAX_ROW_BYTES`. */
   readonly value: Uint8Array

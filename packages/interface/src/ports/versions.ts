@@ -1,4 +1,4 @@
-/** The requests of one owner with one name are the versions of this name. Their dates order them. */
+/** The requests of one owner with one name are the versions of this name. They are ordered by their dates. */
 import type { CID } from 'multiformats/cid'
 
 import type { WriteOptions, Written } from '../options.ts'
@@ -32,7 +32,7 @@ export interface ListedRequest
 }
 
 /**
- * One name of one owner, with the fields of its newest version. All requests without a name for one CID count as one
+ * One name of one owner, with the fields of its newest version. All unnamed requests for one CID count as one
  * name.
  */
 export interface ListedName extends Pick<
@@ -41,7 +41,7 @@ export interface ListedName extends Pick<
 > {
   /** The number of requests, from 1. */
   readonly versions: number
-  /** Of the content: public if any request for this CID is public. */
+  /** The visibility of the content: public if any request for this CID is public. */
   readonly visibility: Visibility
 }
 
@@ -180,8 +180,8 @@ export interface ClusterVersions {
     options?: Pick<WriteOptions, 'actor' | 'signal'>,
   ): AsyncIterable<ListedRequest>
   /**
-   * Changes the given options. `keep` and `source` become settings of the name, and so do the visibility and the copies
-   * of the newest version. `keep` also prunes the name.
+   * Changes the given options. `keep` and `source` become settings of the name, and so do the visibility and the
+   * replication factors if the request is the newest version. `keep` also prunes the name.
    *
    * @throws {NotFoundError} when there is no such request.
    * @throws {RefusedError} when the cluster does not accept the new options.

@@ -1,6 +1,6 @@
 /**
- * The calls of the built-in node, declared once for the node and for its adapter. The port explains those that have a
- * method with the same name.
+ * The calls of the built-in node, declared once for the node and for its adapter. Most calls are documented at the
+ * method with the same name in `IpfsConnector`, `IpfsAccess` or `OwnCollections`.
  */
 import type {
   AccessChanges,
@@ -44,7 +44,7 @@ export interface NodePin {
 
 /**
  * `owner` is the id of the cluster. A data directory may join another cluster. That cluster does not see the old pins,
- * so it does not remove them. It takes over the ones that it makes again.
+ * so it does not remove them. If it pins the same CID, it takes the old pin over.
  */
 type Owned<Request> = Request & { readonly owner: string }
 type Cids = { readonly cids: readonly CID[] }
@@ -61,7 +61,7 @@ export type ReadMode = 'checked' | 'unchecked' | 'direct'
 
 export interface NodeCalls {
   id(request: object): IpfsIdentity
-  /** The first successful call of a peer has the last index that its log had at the start. */
+  /** Until a call has succeeded, the peer sends `lastIndexAtStart`: the last index of its log when it started. */
   state(request: {
     readonly lastIndexAtStart?: number | undefined
     readonly measuresSpace?: boolean | undefined
@@ -146,7 +146,10 @@ export type CallName = keyof NodeCalls
 export type CallRequest<Name extends CallName> = Parameters<NodeCalls[Name]>[0]
 export type CallResult<Name extends CallName> = ReturnType<NodeCalls[Name]>
 
-/** A long call sends this regularly, so that the caller sees that the node is alive. Only `apply` has figures. */
+/**
+ * A long call sends this regularly, so that the caller sees that the node is alive. Only `apply` reports blocks and
+ * bytes.
+ */
 export interface CallProgress extends Partial<PinProgress> {
   /** A sentence about the search for nodes that have the content. */
   readonly searched?: string | undefined

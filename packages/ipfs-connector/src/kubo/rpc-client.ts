@@ -97,7 +97,7 @@ export class RpcClient {
     this.#pool?.then((pool) => pool.destroy()).catch(() => {})
   }
 
-  /** Sends the request of another client, and returns the answer as it is. */
+  /** Sends the request of another client, and returns the response as it is. */
   async forward(call: IpfsCall): Promise<IpfsResponse> {
     const running = this.#begin(call.signal)
 

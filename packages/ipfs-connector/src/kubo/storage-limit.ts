@@ -64,7 +64,7 @@ export class StorageLimit {
     const timer = setTimeout(() => {
       this.#watch(pin, before, ended, running).then(
         (error) => ended.abort(error),
-        () => {}, // the pin has ended, or reports the failure of the node itself
+        () => {}, // the pin has ended, or `pin.run` will report the node's failure
       )
     }, validMs(before))
     try {
@@ -75,7 +75,7 @@ export class StorageLimit {
       throw createNoSpaceError(after)
     } catch (error) {
       if (!ended.signal.aborted) throw error
-      // Kubo may have finished the pin. Only near the limit is it known which pin there was before.
+      // Kubo may have finished the pin. `undo` needs the result of `isPinned`, which ran only near the limit.
       if (isNear) await pin.undo()
       throw ended.signal.reason
     } finally {
@@ -84,7 +84,7 @@ export class StorageLimit {
     }
   }
 
-  /** The present space. Undefined: these bytes were free at the last measurement. */
+  /** Measures the space again, unless `bytes` fit according to the last measurement. Then returns undefined. */
   async measure(bytes: number): Promise<IpfsStorage | undefined> {
     return bytes <= (await this.#storage()).freeBytes ? undefined : await this.#measure()
   }
@@ -101,7 +101,7 @@ export class StorageLimit {
   }
 
   /**
-   * Passes the chunks on.
+   * Yields the chunks of an upload while they fit.
    *
    * @throws {NoSpaceError} while they are read, when their bytes exceed the free space.
    */

@@ -2,7 +2,7 @@
  * A connected IPFS node: sends our requests to it, and the blocks that it requests.
  *
  * - At most `MAX_READS` blocks are read for a peer at the same time. At most `MAX_QUEUED_BYTES` and `MAX_PRESENCES`
- *   answers wait to be sent. So a slow peer needs little memory.
+ *   responses wait to be sent. So a slow peer needs little memory.
  * - Messages use the newest connection. After a change of address, older connections are dead but still open.
  * - If a requested block is missing, it is sent when it arrives. At most `MAX_MISSING` such requests are remembered.
  * - For an outsider, a private block looks like a missing block.

@@ -80,7 +80,7 @@ interface Want {
   search: AbortController | undefined
 }
 
-/** Gets every answer of every peer. */
+/** Gets every response of every peer. */
 type Listener = (peer: string, key: string, has: boolean) => void
 
 /**

@@ -130,7 +130,7 @@ export class BatchWriter {
     }
   }
 
-  /** @returns the bytes that are lacking, or 0 if the batch is written. */
+  /** @returns how many more bytes are needed, or 0 if the batch is written. */
   async #writeIfItFits({ blocks, bytes }: Batch): Promise<number> {
     const { disk, diskCheck, space } = this.#store
     if (blocks.length === 0) return 0

@@ -65,7 +65,7 @@ export const SECTION_HEAD_BYTES = 38
 export const PAGE_IDS = 512
 
 const DAG_ROW = 'id, multihash, codec, length, pending, (pack IS NOT NULL AND NOT isDamaged AND isLinked) AS isUsable'
-/** Recomputes the figures of a complete DAG from its children. */
+/** Recomputes the size and the check time of a complete DAG from its children. */
 const SUMMARIZE = `
   UPDATE blocks SET (dagBytes, checkedMs) = (
     SELECT min(blocks.length + total(child.dagBytes), ${Number.MAX_SAFE_INTEGER}),
@@ -455,7 +455,7 @@ export class BlockIndex {
     }
   }
 
-  /** Updates the figures of a pack when the bytes of a block move or go. */
+  /** Updates the counters of a pack when the bytes of a block move or go. */
   #markDead({ pack, length }: Location): void {
     const sql = 'UPDATE packs SET blocks = blocks - 1, deadBytes = deadBytes + ? WHERE id = ?'
     this.#db.run(sql, length + SECTION_HEAD_BYTES, pack)

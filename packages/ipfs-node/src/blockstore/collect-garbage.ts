@@ -65,14 +65,14 @@ export interface Collected {
   readonly lackingBytes: number
   /** Some blocks have stayed only because the peer wants them. */
   readonly hasKeptWanted?: boolean
-  /** Removed content has stayed, although bytes are lacking. Another write may get its space. */
+  /** Removed content has stayed, although more space is needed. Another write may get its space. */
   readonly hasSpared?: boolean
 }
 
 /** A row of the table `garbage`, which is the queue of a collection. */
 type Lease = Pick<BlockRow, 'id' | 'leasedMs'>
 
-/** The next lease that ends, after the step has deleted so many bytes. */
+/** The next lease that ends, after the step has deleted this many bytes. */
 type NextLease = (stepBytes: number) => Planned | undefined
 
 /** A block that a step may delete. `leasedMs` is its time in the queue. */
@@ -113,7 +113,7 @@ const MIN_DEAD_SHARE = 0.1
 const MIN_DEAD_SHARE_ON_REQUEST = 0.02
 const FEW_BYTES = 1 << 20
 
-/** Run one collection at a time. Yields the deleted blocks. */
+/** Runs one collection at a time. Yields the deleted blocks. */
 export async function* collectGarbage(
   store: BlockStore,
   options: CollectOptions,

@@ -2,8 +2,8 @@
  * Finds out whether the disk of the blocks works. A full or read-only disk works, because its blocks can still be read.
  * It has only a write error.
  *
- * Each check opens a file. This fails on a file system that has given up, and it does not wake a sleeping disk. After
- * an I/O error, and once a day, the check also writes and syncs the file, and reads it past the cache of the system.
+ * Each check opens a file. This fails on a file system that has shut down after errors, and it does not wake a sleeping
+ * disk. After an I/O error, and once a day, the check also writes and syncs the file, and reads it with direct I/O.
  */
 import { isErrno } from '@pinset/interface'
 import { HANG_MS, TEST_WRITE_BYTES, WriteCheck } from '@pinset/ipfs-connector'
@@ -15,7 +15,7 @@ import { join } from 'node:path'
 
 import { NodeError } from '../errors.ts'
 
-/** The types of Node.js lack it. */
+/** The type declarations of Node.js lack this global. */
 declare const WebAssembly: { readonly Memory: new (pages: { initial: 1; maximum: 1 }) => { buffer: ArrayBuffer } }
 
 const { O_CREAT, O_DIRECT, O_RDONLY, O_WRONLY } = constants
@@ -23,9 +23,9 @@ const TEST_EVERY_MS = 24 * 3_600_000
 const TEST_BYTES = 4096
 /** A check waits this long for the disk. A later check reports the result. */
 const WAIT_MS = 1_000
-/** These errors say nothing against the disk. EINVAL: the file system cannot read past its cache. */
+/** These errors do not mean that the disk is broken. EINVAL: the file system has no direct I/O. */
 const HARMLESS = new Set('ENOSPC EDQUOT EROFS EACCES EPERM ENOENT EINVAL EMFILE ENFILE ENOMEM'.split(' '))
-/** Blocks leave much more space free. So other files have filled a disk that has less. */
+/** The block store leaves much more space free. If less is free, other files have filled the disk. */
 const MIN_FREE_BYTES = 16 << 20
 
 export interface DiskCheckInit {

@@ -1,6 +1,6 @@
 /**
- * A peer stores a snapshot next to its present state. Without room for it, the peer could not even learn that pins were
- * removed. So blocks leave as much space free as the databases of the peer use.
+ * A peer stores a snapshot next to its present state. Without space for it, the peer could not even learn that pins
+ * were removed. So blocks leave as much space free as the databases of the peer use.
  */
 import { sumBy } from '@pinset/model'
 import { readdir, stat } from 'node:fs/promises'

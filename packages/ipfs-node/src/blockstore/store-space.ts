@@ -46,7 +46,7 @@ export interface StoreSpaceInit {
    * @default 64 MiB
    */
   readonly reservedBytes?: number
-  /** The databases of the peer. Blocks leave room for a second copy of them. */
+  /** The databases of the peer. Blocks leave space for a second copy of them. */
   readonly stateDirectory?: string | undefined
 }
 
@@ -71,13 +71,13 @@ export class StoreSpace {
     this.#meter = new SpaceMeter({
       db,
       index: disk.index,
-      // The peer reports only the rest of a running fetch as coming, so the part that has arrived is not reclaimable.
+      // The peer reports only the missing part of a running fetch as incoming. So the stored part is not reclaimable.
       isInUse: (row) => transfers.findHolders(row).some(isBegunFetch),
       countBytesInUse: () => sumBy(transfers.list(), (each) => (isBegunFetch(each) ? each.writtenBytes : 0)),
     })
   }
 
-  /** `freeBytes` includes `reservedBytes`, but not the room for a snapshot. */
+  /** `freeBytes` includes `reservedBytes`, but not the reserve for a snapshot. */
   async usage(): Promise<{ readonly blocks: number; readonly bytes: number; readonly freeBytes: number }> {
     const { maxBytes = Infinity } = this.#init
     const diskBytes = await this.#diskBytes()
@@ -101,7 +101,10 @@ export class StoreSpace {
     await this.#meter.recount()
   }
 
-  /** The present space for content. It is exact only if these bytes do not fit. Undefined: they are free. */
+  /**
+   * Returns undefined if `bytes` fit into the free space. Otherwise measures the space for content. The reclaimable
+   * bytes are exact only if `bytes` do not fit even with them.
+   */
   async measure(bytes: number): Promise<IpfsStorage | undefined> {
     if (bytes <= this.#grantedBytes) return undefined
     const storage = await this.#readStorage()
@@ -111,7 +114,7 @@ export class StoreSpace {
 
   /**
    * Checks an upload before its first byte. Any of its blocks may be stored already, and the peer may have unpins that
-   * have not come yet. So only `Transfer.expect` stops an upload that is smaller than the whole store.
+   * have not reached this node yet. So only `Transfer.expect` stops an upload that is smaller than the whole store.
    *
    * @throws {NoSpaceError} when the upload is larger than the whole store.
    */
@@ -121,7 +124,7 @@ export class StoreSpace {
     if (refusal !== undefined) throw await this.createError(bytes)
   }
 
-  /** The bytes that can be stored before the disk is almost full. Negative if it is. */
+  /** The bytes that can be stored before the disk is almost full. Negative if it is almost full already. */
   async spareBytes(): Promise<number> {
     const { bytes, freeBytes } = await this.usage()
     return Math.min(freeBytes - ALMOST_FULL_SHARE * (bytes + freeBytes), (await this.#diskBytes()) - ALMOST_FULL_BYTES)
@@ -146,8 +149,8 @@ export class StoreSpace {
   }
 
   /**
-   * The fetches that take space, but are not expected to fit: either from their start, or because the present room is
-   * too small for their rest and the earlier reservations. The latest comes last.
+   * The fetches that use space, but are not expected to fit. Such a fetch was tentative from its start, or its missing
+   * bytes and the reservations of earlier fetches exceed the present room. The latest comes last.
    */
   async findTentative(): Promise<TransferState[]> {
     const candidates: { readonly fetch: TransferState; readonly neededBytes: number }[] = []
@@ -169,7 +172,7 @@ export class StoreSpace {
    * Takes free space for a write.
    *
    * @param bytes - at least the size of the blocks.
-   * @returns the bytes that are lacking, or 0 if the blocks fit.
+   * @returns how many more bytes are needed, or 0 if the blocks fit.
    */
   async take(blocks: readonly Block[], bytes: number): Promise<number> {
     const { maxBytes = Infinity, reservedBytes = RESERVED_BYTES } = this.#init
@@ -206,7 +209,7 @@ export class StoreSpace {
     return { usedBytes, freeBytes, ...(maxBytes - usedBytes <= diskBytes && { limit: limitText(maxBytes) }) }
   }
 
-  /** The free space, without the room for a snapshot. */
+  /** The free space, without the reserve for a snapshot. */
   async #diskBytes(): Promise<number> {
     const { bavail, bsize } = await statfs(this.#init.directory)
     return bavail * bsize - (await this.#snapshotReserve.bytes())

@@ -1,4 +1,4 @@
-/** The calls about pins. Most of them read only the index, so one call answers for many CIDs. */
+/** The calls about pins. Most of them read only the index, so one call handles many CIDs. */
 import type { AccessChanges, CompleteCopy, DagStat, IpfsCopy, StatOptions } from '@pinset/interface'
 import {
   type CallProgress,

@@ -27,7 +27,7 @@ import {
   type StatusRequest,
 } from '../calls/methods.ts'
 
-/** So many CIDs fit into one message. */
+/** This many CIDs fit into one message. */
 const MAX_BASES_PER_REQUEST = 2048
 
 export interface MemberResults<Result> {

@@ -143,7 +143,7 @@ export class IpfsWatch implements Startable {
     }
   }
 
-  /** Lets the node measure its space now, also a Kubo. False: it has failed or is late, so the old figures stay. */
+  /** Lets the node measure its space now, also a Kubo. False: it has failed or is late, so the old values stay. */
   async measureStorage(): Promise<boolean> {
     if (this.error !== null) return false
 

@@ -7,7 +7,7 @@ import { bytesText } from '../amounts.ts'
 export interface Space {
   /** What pins keep. A shared block counts once. */
   readonly pinnedBytes: number
-  /** What new pins can use: the free and the reclaimable bytes. */
+  /** The _room_ of the node: the bytes that new pins can use, which are the free and the reclaimable bytes. */
   readonly roomBytes: number
   /** The sum of both. */
   readonly capacityBytes: number

@@ -15,7 +15,7 @@ export type SettingsChange = { readonly [Key in keyof NameSettings]?: NameSettin
 
 const FIELDS = ['visibility', 'keep', 'source', 'replicationFactorMin', 'replicationFactorMax', 'renamedFrom'] as const
 
-/** A key for maps. No owner contains the character 0. */
+/** A key for maps. No owner contains the NUL character. */
 export function nameKey({
   owner = ADMIN_OWNER,
   name,
@@ -39,7 +39,10 @@ export function withSettings(settings: NameSettings | undefined, given: Settings
   return haveSameSettings(next, NO_SETTINGS) ? undefined : next
 }
 
-/** The settings that a list may carry. A file must not decide that later uploads become public. */
+/**
+ * The settings that a list of pins may export or import: all except the visibility `public`. A list must not decide
+ * that later uploads become public.
+ */
 export function listedSettings(settings: NameSettings | undefined): NameSettings | undefined {
   if (settings === undefined) return undefined
   return withSettings(undefined, { ...settings, visibility: settings.visibility === 'private' ? 'private' : undefined })

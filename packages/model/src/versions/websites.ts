@@ -8,7 +8,7 @@ const MAX_CHECKED_ENTRIES = 2000
  * Looks at the top of a folder. Content that cannot be listed may still be published, so an error only ends the check.
  *
  * @param entries - the listing of `root`. A file is its own only entry.
- * @returns why the site may not work, without its subject, such as `has no index.html …`.
+ * @returns why the website may not work, without its subject, such as `has no index.html …`.
  */
 export async function checkWebsite(root: Pin['cid'], entries: AsyncIterable<IpfsLink>): Promise<string | undefined> {
   const names: string[] = []

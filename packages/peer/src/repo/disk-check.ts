@@ -34,8 +34,8 @@ export async function freeBytesOf(path: string): Promise<number> {
 }
 
 /**
- * Whether a folder has room to open the databases. Also writes a file, because a quota, or a file system without free
- * inodes, can refuse new files although there are free bytes.
+ * Whether a folder has enough free space to open the databases. Also writes a file, because a quota, or a file system
+ * without free inodes, can refuse new files although there are free bytes.
  */
 export async function hasCapacity(path: string): Promise<boolean> {
   const file = join(path, 'free-space-test')

@@ -2,8 +2,8 @@
  * Runs on the leader: allocates pins to peers, and reallocates them when a peer is gone, leaves, or is stuck.
  * This file decides when pins move, and writes the moves. `plan.ts` chooses the peers.
  *
- * The former peers keep the content until the new ones have it (see `hand-over.ts`), so a change of the allocations
- * never costs a copy.
+ * The former peers keep the content until the new ones have it (see `hand-over.ts` in `@pinset/tracker`), so a change
+ * of the allocations never costs a copy.
  */
 import type { AllocationRequest } from '@pinset/consensus'
 import { pinsetPages } from '@pinset/consensus/internal'

@@ -185,7 +185,10 @@ export class VisibilityGate {
     return records.filter((record) => record !== undefined)
   }
 
-  /** Undefined: the state machine keeps the visibility of the pin, and a new pin waits for its report. */
+  /**
+   * Chooses the visibility to write. Undefined: the state machine keeps the visibility of the pin, and a new pin waits
+   * for its report.
+   */
   async #decide(request: PinRequest, options: GateOptions): Promise<Visibility | undefined> {
     if (findWish(request)?.visibility === 'private') return 'private'
     if (options.isUpload === true) return await this.#decideUpload(request, options)
@@ -366,7 +369,7 @@ function needsDecision({ visibility, inheritedVisibility }: PinRequest): boolean
   return visibility === 'public' || (visibility === undefined && inheritedVisibility !== undefined)
 }
 
-/** Undefined: only the members can tell. */
+/** The verdict that follows from the pin alone. Undefined: only the members can tell. */
 function judgePin(pin: Pin | undefined): Verdict | undefined {
   if (pin?.isForeign !== true) return pin?.visibility
   return pin.mode === 'recursive' ? 'in-public-pin' : 'outside'

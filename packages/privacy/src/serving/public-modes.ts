@@ -36,7 +36,7 @@ export class PublicModes {
     this.#checks.clear()
   }
 
-  /** Undefined: the pin publishes nothing. */
+  /** The mode in which a pin is public. Undefined: the pin publishes nothing. */
   async find(record: PinRecord, options: AbortOptions): Promise<PinMode | undefined> {
     const { consensus } = this.#components
     const denylist = readDenylist(consensus)

@@ -195,7 +195,7 @@ export class EntryCodec<Command> {
     return stopped
   }
 
-  /** Decode entries up to the first one that cannot be decoded. `stopped` is the error of that entry, or null. */
+  /** Decodes entries up to the first one that cannot be decoded. `stopped` is the error of that entry, or null. */
   decodeEntries(entries: readonly Entry[]): {
     readonly decoded: readonly DecodedEntry<Command>[]
     readonly stopped: Error | null

@@ -55,7 +55,7 @@ export const leaderResponse = field.oneof({
 })
 export type LeaderResponse = ValueOf<typeof leaderResponse>
 
-/** Turn an error of the leader, or of the call to the leader, into a response. */
+/** Turns an error of the leader, or of the call to the leader, into a response. */
 export function errorToResponse(error: Error): LeaderResponse {
   if (error instanceof OverloadedError || error instanceof NotAdmittedError || error instanceof NoLeaderError) {
     return { kind: 'retry', detail: error.message }

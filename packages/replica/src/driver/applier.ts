@@ -54,7 +54,7 @@ export interface ApplierInit extends CompactionLimits, Pick<ReplicaLimits, 'writ
 
 /** About how many bytes of entries are applied in one step. This takes a few milliseconds. */
 const MAX_STEP_BYTES = 64 * 1024
-/** So many rows in memory are written at once. */
+/** This many rows in memory are written at once. */
 const MAX_UNWRITTEN_ROWS = 2048
 /** With more unfinished writes, applying waits for the disk. */
 const MAX_WRITES = 4
@@ -148,7 +148,7 @@ export class Applier<Command, Outcome> {
     this.#start()
   }
 
-  /** Read from the present state. When the state is replaced meanwhile, read from the new one. */
+  /** Reads from the present state. When the state is replaced meanwhile, reads from the new one. */
   async read<Value>(read: (state: AppliedState) => Promise<Value>): Promise<Value> {
     for (;;) {
       const state = this.#state
@@ -166,7 +166,7 @@ export class Applier<Command, Outcome> {
   }
 
   /**
-   * Open the present state.
+   * Opens the present state.
    *
    * @throws {StoppedError} when the state machine cannot encode it.
    */
@@ -360,7 +360,7 @@ export class Applier<Command, Outcome> {
     else this.#cancelWrite ??= this.#components.clock.setTimer(this.#init.writeBehindMs, () => this.#writeChanges())
   }
 
-  /** Begin to write, if the state has changed since the last write. */
+  /** Begins to write, if the state has changed since the last write. */
   #writeChanges(): void {
     const { position, store } = this.#state
     if (position.appliedIndex > store.meta.appliedIndex) void this.#write({ sync: false })

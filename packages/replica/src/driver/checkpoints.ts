@@ -11,7 +11,7 @@ import type { DecodedEntry } from '../codec/entry-codec.ts'
 export const CHECKPOINT_ENTRIES = 1024
 /** They also compare at the end of each period of this length, by the time in the log. */
 export const CHECKPOINT_MS = 1000
-/** So many checkpoints by index are kept, and as many by time. */
+/** This many checkpoints by index are kept, and as many by time. */
 const MAX_KEPT = 16
 
 /** Head of the hash chain and digest of the state, at one applied index. */

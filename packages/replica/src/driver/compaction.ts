@@ -13,7 +13,7 @@ export type CompactionLimits = Pick<
 
 export type CompactInput = Input & { readonly kind: 'compact' }
 
-/** The budget is counted in so many parts, because the size of each entry would take too much memory. */
+/** The budget is counted in this many parts, because the size of each entry would take too much memory. */
 const SAMPLES = 16
 
 export class Compaction {

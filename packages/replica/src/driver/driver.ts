@@ -106,7 +106,7 @@ export class Driver {
     this.#notices.awaitedBy(node)
   }
 
-  /** Add an input for the next turn. */
+  /** Adds an input for the next turn. */
   input(input: Input): void {
     if (!this.#stopped && this.#inbox.add(input)) this.wake()
   }
@@ -125,7 +125,7 @@ export class Driver {
     this.wake()
   }
 
-  /** Begin a turn soon, even if no input waits. */
+  /** Begins a turn soon, even if no input waits. */
   wake(): void {
     if (!this.#scheduled && !this.#stopped) {
       this.#scheduled = true
@@ -133,7 +133,7 @@ export class Driver {
     }
   }
 
-  /** Call `listener` at the beginning of every turn. What it proposes is part of the same turn. */
+  /** Calls `listener` at the beginning of every turn. What it proposes is part of the same turn. */
   onTurnBegins(listener: () => void): void {
     this.#turnListeners.add(listener)
   }

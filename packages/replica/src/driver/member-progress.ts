@@ -45,14 +45,14 @@ interface Facts {
   logged?: (Obstacle & { readonly atMs: number }) | undefined
 }
 
-/** A report counts for so many election timeouts. Its sender repeats it after each one. */
+/** A report counts for this many election timeouts. Its sender repeats it after each one. */
 const REPORT_LIFETIME = 4
 /**
- * A member that was silent for so many election timeouts gets new time to catch up. A shorter silence is not enough: a
- * voter that hears nobody still asks for votes every one or two election timeouts.
+ * A member that was silent for this many election timeouts gets new time to catch up. A shorter silence is not enough:
+ * a voter that hears nobody still asks for votes every one or two election timeouts.
  */
 const AWAY_AFTER = 3
-/** After so many election timeouts, the log says again how far a snapshot is. */
+/** After this many election timeouts, the progress of a snapshot is logged again. */
 const LOG_AGAIN_AFTER = 10
 
 const OBSTACLE_OF_HEALTH: Partial<Record<Health, Obstacle>> = {

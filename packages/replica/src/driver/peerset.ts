@@ -214,7 +214,7 @@ export class Peerset {
   }
 
   /**
-   * End all introductions but that of the leader, because the entry that added such a peer may have been overwritten.
+   * Ends all introductions but that of the leader, because the entry that added such a peer may have been overwritten.
    * Returns whether any has ended.
    */
   forgetIntroduced(leader: PeerId | null): boolean {
@@ -232,7 +232,7 @@ export class Peerset {
     return appliedIndex >= this.newest.index || appliedTerm > this.#lastTerm()
   }
 
-  /** Forget the memberships that a committed one has replaced, and list the members in the others. */
+  /** Forgets the memberships that a committed one has replaced, and lists the members in the others. */
   #refresh(): void {
     const inForce = this.#memberships.findLastIndex(({ index }) => index <= this.#committedIndex)
     this.#memberships = this.#memberships.slice(Math.max(0, inForce))

@@ -11,7 +11,7 @@ import { invariant, type Message, type PersistOp, type RaftLogStore } from '@pin
 interface PersisterHandler {
   persisted(seq: number): void
   failed(error: Error): void
-  /** Send a message. The entries that it depends on are on disk. */
+  /** Sends a message. The entries that it depends on are on disk. */
   release(message: Message): void
 }
 
@@ -57,7 +57,7 @@ export class Persister {
     this.#waiting.push({ seq, message })
   }
 
-  /** Begin a write, unless one is under way. */
+  /** Begins a write, unless one is under way. */
   flush(): void {
     if (this.#closed || this.#inFlight !== null || this.#queue.length === 0) return
 
@@ -82,7 +82,7 @@ export class Persister {
     if (released > 0) this.#waiting = this.#waiting.slice(released)
   }
 
-  /** Forget everything that waits. A write that is under way continues, but its result is not reported. */
+  /** Forgets everything that waits. A write that is under way continues, but its result is not reported. */
   close(): void {
     this.#closed = true
     this.#queue = []

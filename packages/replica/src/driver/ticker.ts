@@ -2,7 +2,7 @@
 import type { Clock, Scheduler } from '../ports.ts'
 
 /**
- * Call `task` every `everyMs` milliseconds. Returns a function that stops the ticks.
+ * Calls `task` every `everyMs` milliseconds. Returns a function that stops the ticks.
  *
  * After a long pause of the process, there is only one tick: more of them would start an election.
  */
@@ -18,7 +18,10 @@ export function startTicking(clock: Clock, everyMs: number, task: () => void): (
   return () => cancel()
 }
 
-/** Once per turn of the event loop. So the driver handles everything together that arrived in this turn. */
+/**
+ * Runs a task at the end of the current turn of the event loop. So the driver handles all inputs of a turn as one
+ * batch.
+ */
 export const turnScheduler: Scheduler = Object.freeze({
   schedule(task: () => void) {
     setImmediate(task)

@@ -35,7 +35,7 @@ import { type MembershipRefusal } from './refusal.ts'
 import { votersOf } from './voters.ts'
 import { nextVouchers, voucherText } from './vouchers.ts'
 
-/** A member must be silent for so many election timeouts before a new peer takes its place. */
+/** A member must be silent for this many election timeouts before a new peer takes its place. */
 const SILENT_ELECTION_TIMEOUTS = 5
 
 const NOT_LEADER: LeaderResponse = { kind: 'retry', detail: 'this peer does not lead' }
@@ -69,7 +69,7 @@ export class MembershipChanges {
     return this.#waiting === 0
   }
 
-  /** Put a change into the log, unless the membership is already as requested. Never rejects. */
+  /** Puts a change into the log, unless the membership is already as requested. Never rejects. */
   async make(change: MembershipChange, requestId: RequestId, signal?: AbortSignal): Promise<LeaderResponse> {
     this.#waiting += 1
     const request = { change, requestId, replaces: this.#databaseOf(change), signal }
@@ -196,7 +196,7 @@ export class MembershipChanges {
   }
 
   /**
-   * Refuse to remove a voter if the others cannot write without it, unless the caller forces it. Refuse to replace a
+   * Refuses to remove a voter if the others cannot write without it, unless the caller forces it. Refuses to replace a
    * database while the peer still runs with it: a copy of a peer must not replace a healthy one.
    */
   async #checkNotNeeded(

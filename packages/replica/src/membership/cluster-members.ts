@@ -14,13 +14,13 @@ import type { RaftRuntime } from '../raft-runtime.ts'
 import { acceptIntroduction } from './introductions.ts'
 import type { Joiner } from './joiner.ts'
 
-/** Ask the members after so many election timeouts without a leader. */
+/** Ask the members after this many election timeouts without a leader. */
 const ASK_AFTER_ELECTION_TIMEOUTS = 2
-/** Ask again after so many election timeouts. */
+/** Ask again after this many election timeouts. */
 const PAUSE = 5
 /** The same on a removed peer. It still asks, because new members may have added it again. */
 const PAUSE_WHEN_REMOVED = 60
-/** Log a warning after so many rounds without any response. */
+/** Log a warning after this many rounds without any response. */
 const MAX_SILENT_ROUNDS = 12
 
 interface Network {
@@ -80,7 +80,7 @@ export class ClusterMembers implements Admission {
   }
 
   /**
-   * Let in a member that this peer did not know, and ask it for the others.
+   * Lets in a member that this peer did not know, and asks it for the others.
    *
    * @throws {NotAdmittedError} when the caller does not prove that it is a member.
    */
@@ -96,7 +96,7 @@ export class ClusterMembers implements Admission {
   }
 
   /**
-   * Keep connections to all possible members, unless this peer was removed. Use a new secret before it is committed,
+   * Keeps connections to all possible members, unless this peer was removed. Uses a new secret before it is committed,
    * because others may use it.
    */
   updateConnections(): void {
@@ -116,7 +116,7 @@ export class ClusterMembers implements Admission {
   }
 
   /**
-   * Watch whether a known member leads.
+   * Watches whether a known member leads.
    *
    * @returns a function that stops this.
    */

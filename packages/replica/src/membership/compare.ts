@@ -16,13 +16,13 @@ import { StateVerdict, type Verdict, type VoterCheckpoints } from './state-verdi
 import { votersOf } from './voters.ts'
 
 /**
- * All members are asked after so many election timeouts. Until the first verdict, and during a difference, the voters
- * are asked after each one.
+ * The pause between two comparisons with all members, in election timeouts. Until the first verdict, and while states
+ * differ, the voters are also asked once per election timeout.
  */
 const PAUSE = 10
-/** An idle follower waits for so many election timeouts instead. */
+/** The same pause for an idle follower. */
 const IDLE_PAUSE = 60
-/** A learner has so many election timeouts to apply the log up to the next checkpoint. */
+/** A learner has this many election timeouts to apply the log up to the next checkpoint. */
 const LEARNER_WAIT_ELECTION_TIMEOUTS = 10
 /** The other voters may need a moment to reach the index of the leader. */
 const ATTEMPTS_BEFORE_SNAPSHOT = 2
@@ -53,7 +53,7 @@ export class StateComparison {
   /**
    * Compares regularly.
    *
-   * @returns a function that stops this.
+   * @returns a function that stops the comparisons.
    */
   watch(): () => Promise<void> {
     const { clock, peerset, timing } = this.#runtime
@@ -99,15 +99,16 @@ export class StateComparison {
   }
 
   /**
-   * Tries to get a verdict on the present state, before this peer sends a snapshot. A copy of a wrong state could make
-   * it the majority. The snapshot does not wait for voters that are off, because the quorum may need its receiver.
+   * Tries to get a verdict on the present state, before this peer sends a snapshot. Otherwise, a wrong state could gain
+   * a majority by being copied. The snapshot does not wait for voters that are off, because the quorum may need its
+   * receiver.
    */
   async compareNow(receiver: PeerId, signal: AbortSignal): Promise<void> {
     const { appliedIndex, clock, retryDelayMs } = this.#runtime
     for (let attempt = 0; attempt < ATTEMPTS_BEFORE_SNAPSHOT && this.#verdict.index < appliedIndex; attempt += 1) {
       if (attempt > 0) await delay(clock, retryDelayMs, signal)
 
-      // A voter may have fallen silent during the last attempt.
+      // A voter may have stopped responding during the last attempt.
       const voters = this.#reachableVoters().filter(({ peerId }) => peerId !== receiver)
       if (voters.length < 2) return
       await this.#compare(voters, signal)
@@ -172,14 +173,14 @@ export class StateComparison {
     if (verdict !== undefined) this.#act(verdict)
   }
 
-  /** Asks these members. */
+  /** Asks these members for their checkpoints. The result has all voters; those without a response have none. */
   async #collect(members: readonly Member[], signal: AbortSignal): Promise<VoterCheckpoints> {
     const asking = members.map(async ({ peerId }) => [peerId, await this.#ask(peerId, signal)] as const)
     const responses = new Map(await Promise.all(asking))
     return new Map(votersOf(this.#runtime.peerset.members).map(({ peerId }) => [peerId, responses.get(peerId) ?? []]))
   }
 
-  /** Empty: the member has not responded. */
+  /** Gets the checkpoints of one member. Empty: the member has not responded. */
   async #ask(peer: PeerId, signal: AbortSignal): Promise<readonly Checkpoint[]> {
     const { applier, logger, peerId, progress } = this.#runtime
     if (peer === peerId) return applier.checkpoints()

@@ -75,7 +75,7 @@ export class Gate {
     return undefined
   }
 
-  /** Undefined: this peer is not in this state. */
+  /** The error that calls get in this state. Undefined: this peer is not in this state. */
   #errorIn(state: State): Error | undefined {
     const { advise, appliedIndex, difference, driver, peerset } = this.#runtime
     switch (state) {

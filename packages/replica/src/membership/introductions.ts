@@ -10,7 +10,7 @@ import { isTrusted, voucherText } from './vouchers.ts'
 const PAUSE = 2
 
 /**
- * Introduce this peer whenever a member may not know it.
+ * Introduces this peer whenever a member may not know it.
  *
  * @returns a function that stops this.
  */
@@ -39,7 +39,7 @@ export function keepIntroducing(runtime: RaftRuntime, rpc: Pick<Rpc, 'call'>): (
 }
 
 /**
- * Count the caller as a member.
+ * Counts the caller as a member.
  *
  * @throws {NotAdmittedError} when its voucher proves nothing to this peer.
  */

@@ -19,7 +19,7 @@ export type Admission =
   | MembershipRefusal
 
 /**
- * Let a peer in that is not a member.
+ * Admits a peer that is not a member.
  *
  * @param nowMs - Unix milliseconds.
  */
@@ -86,7 +86,7 @@ export function addInvitation(current: Membership, invitation: StoredInvitation,
   return kept.length < maxInvitations ? { ...current, invitations: [...kept, invitation] } : null
 }
 
-/** Null: there is no such invitation that still works. */
+/** Removes the unused invitations with this name or id. Null: there is no such invitation that still works. */
 export function removeInvitation(current: Membership, invited: string): Membership | null {
   const invitations = current.invitations
   const others = invitations.filter(

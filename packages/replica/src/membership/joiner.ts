@@ -62,7 +62,7 @@ export class Joiner {
     this.#onBound = onBound
   }
 
-  /** Ask until a member lets this peer in. A peer that already belongs to a cluster does not ask. */
+  /** Asks until a member lets this peer in. A peer that already belongs to a cluster does not ask. */
   start(join: JoinInit): void {
     if (!this.#isBound() && !this.#stopping.signal.aborted) {
       this.#invitation ??= join

@@ -12,7 +12,7 @@ import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
 import { groupByPeer } from './peer-address.ts'
 
-/** Ask again after so many election timeouts. */
+/** Ask again after this many election timeouts. */
 const PAUSE = 2
 
 /** Asks the members until one has a leader. Resolves once the next start will create a new database. */

@@ -80,7 +80,7 @@ export class MemberClocks {
     return { earliestMs: times[times.length - quorum] ?? -Infinity, latestMs: times[quorum - 1] ?? Infinity }
   }
 
-  /** Log when this peer's clock becomes wrong, and when it is right again. */
+  /** Logs when this peer's clock becomes wrong, and when it is right again. */
   check(): void {
     const { clock, logger } = this.#runtime
     const aheadMs = clock.wallMs() - this.nowMs()

@@ -62,7 +62,7 @@ export interface Times {
 }
 
 /**
- * Decide a change of the newest membership.
+ * Decides a change of the newest membership.
  *
  * @param isRunning - whether the leader hears this member now.
  * @param usedVersion - a peer with an older `StateMachine.version` could not apply the log.
@@ -239,7 +239,7 @@ function updatePeer(current: Membership, newcomer: Newcomer): MembershipDecision
   return changed('update-peer', current, { ...known, ...newcomer })
 }
 
-/** Add or replace the record of one member. */
+/** Adds or replaces the record of one member. */
 function changed(op: MembershipOperation, current: Membership, member: Member): MembershipDecision {
   const { peerId, suffrage } = member
   const known = memberOf(current, peerId)
@@ -340,7 +340,7 @@ export interface NewCluster {
   readonly timeMs: number
 }
 
-/** Create a cluster with one voter: its first log entry and its id, which is the hash of the entry. */
+/** Creates a cluster with one voter: its first log entry and its id, which is the hash of the entry. */
 export function foundCluster({ member, secret, timeMs, invitations = [] }: NewCluster): {
   entry: Entry
   clusterId: string

@@ -43,7 +43,7 @@ export class SelfRecord {
   }
 
   /**
-   * Ask for an update if the record is not up to date.
+   * Asks for an update if the record is not up to date.
    *
    * @param nowMs - of `clock.nowMs()`.
    */

@@ -246,7 +246,7 @@ export class SnapshotReception {
     if (this.#reception === reception) this.#components.input({ kind: 'snapshotReceived', snapshot })
   }
 
-  /** Report the failure. Keep the received rows for a while, so that the transfer can be resumed. */
+  /** Reports the failure. Keeps the received rows for a while, so that the transfer can be resumed. */
   #failed(reception: Reception, reason: Error): void {
     const { logger, input, clock, resumeMs } = this.#components
     reception.stream = null

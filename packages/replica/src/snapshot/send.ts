@@ -195,7 +195,7 @@ export class SnapshotSender {
   }
 
   /**
-   * Report the failure, unless the core has asked for a snapshot again: then it gets only the response to this new
+   * Reports the failure, unless the core has asked for a snapshot again: then it gets only the response to this new
    * request.
    */
   #reportFailure(to: NodeId): void {
@@ -203,7 +203,7 @@ export class SnapshotSender {
     this.#components.input({ kind: 'snapshotSent', to, received: false })
   }
 
-  /** Close the snapshot if no new chunk is sent for `resumeMs`. */
+  /** Closes the snapshot if no new chunk is sent for `resumeMs`. */
   #closeLater(to: NodeId, open: OpenSnapshot): void {
     if (this.#open.get(to) !== open) return
 

@@ -26,7 +26,7 @@ export class SnapshotVerifier {
   }
 
   /**
-   * Check the next chunk. Returns its rows, which are none for the last chunk.
+   * Checks the next chunk. Returns its rows, which are none for the last chunk.
    *
    * @throws {UpgradeRequiredError} when the chunk has an unknown format.
    * @throws {CorruptError} when the chunk is damaged, or does not fit the earlier chunks.

@@ -124,7 +124,7 @@ export class IdempotencyKeys<Outcome> {
     return keyTimeMs > queue.timeMs + IDEMPOTENCY_LIMITS.maxAheadMs ? KEY_AHEAD : { kind: 'new' }
   }
 
-  /** Remember the outcome of a request whose key is new. */
+  /** Remembers the outcome of a request whose key is new. */
   remember(rows: Rows, { key, fingerprint }: Idempotency, revision: number, first: Outcome): void {
     const queue = readQueue(rows.get(this.queue, ''))
     const { head, tail, headDueMs } = queue

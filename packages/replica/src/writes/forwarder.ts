@@ -69,7 +69,7 @@ export class Forwarder<Command> {
     else this.#queueCommand(request, respond)
   }
 
-  /** End the calls to the present leader. Requests that were not sent yet certainly have no effect. */
+  /** Ends the calls to the present leader. Requests that were not sent yet certainly have no effect. */
   close(): void {
     this.#ending.abort()
     for (const { respond } of this.#waiting.splice(0)) respond({ kind: 'retry', detail: 'the leader has changed' })

@@ -70,7 +70,7 @@ export class Proposer<Command> {
     runtime.driver.onTurnBegins(() => this.#proposeWaiting())
   }
 
-  /** Take a command. `respond` is called once: when it is in the log, or when it certainly is not. */
+  /** Takes a command. `respond` is called once: when it is in the log, or when it certainly is not. */
   submit(proposed: ProposedCommand<Command>, respond: Respond): void {
     const { limits, driver } = this.#runtime
     if (this.#preparing.size > 0) this.#giveUpOverdue()
@@ -212,7 +212,7 @@ export class Proposer<Command> {
     this.#waitingBytes += bytes.length + COMMAND_OVERHEAD_BYTES
   }
 
-  /** Propose what waits, at the beginning of a turn of the driver. */
+  /** Proposes what waits, at the beginning of a turn of the driver. */
   #proposeWaiting(): void {
     const { driver } = this.#runtime
     if (this.#submitted.length > 0) this.#prepareSubmitted()

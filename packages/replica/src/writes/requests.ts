@@ -147,7 +147,7 @@ export class Requests<Command> {
     this.sendAll()
   }
 
-  /** Send all requests again: the leader or the term has changed. */
+  /** Sends all requests again: the leader or the term has changed. */
   sendAll(): void {
     const leader = this.#leader
     if (leader === null) return
@@ -184,7 +184,7 @@ export class Requests<Command> {
     }
   }
 
-  /** End all requests and accept no new ones. A request that certainly has no effect fails with `cause`. */
+  /** Ends all requests and accepts no new ones. A request that certainly has no effect fails with `cause`. */
   close(cause: Error): void {
     this.#closed ??= cause
     for (const pending of this.#listAll()) {

@@ -83,7 +83,7 @@ export class Conditions {
     }
   }
 
-  /** End all present and later waits with this error. A second call has no effect. */
+  /** Ends all present and later waits with this error. A second call has no effect. */
   close(cause: Error = new StoppedError('this peer has stopped')): void {
     this.#closed ??= cause
     for (const waiter of Array.from(this.#waiters)) waiter.end(this.#closed)

@@ -226,7 +226,7 @@ class ListPoll {
     }
   }
 
-  /** Undefined: the path cannot be resolved now. */
+  /** The CID at a path of the list. Undefined: the path cannot be resolved now. */
   async #resolve({ path, name, origins }: ListedPath): Promise<CID | undefined> {
     const signal = AbortSignal.any([this.#poll.signal, AbortSignal.timeout(RESOLVE_MS)])
     const options = { origins: this.#source.origins ?? origins, allowsPrivate: this.#allowsPrivate, signal }

@@ -220,7 +220,7 @@ export class ServedVersions implements Startable {
     return fallback
   }
 
-  /** Undefined: the version has no shards. */
+  /** The copies of each shard of a version. Undefined: the version has no shards. */
   async #countShardCopies({ cid }: ListedRequest, silent: Set<PeerId>): Promise<readonly Copies[] | undefined> {
     const { consensus, tracker } = this.#components
     const cids = consensus.hasShards() ? shardsOf((await consensus.find([cid])).records[0]?.pin) : undefined
@@ -268,7 +268,7 @@ export class ServedVersions implements Startable {
   }
 }
 
-/** A site must not go back to an older version because one of its peers is lost or slow. */
+/** A website must not go back to an older version because one of its peers is lost or slow. */
 function canKeepServing({ complete, hasSilentHolder }: Copies): boolean {
   return complete > 0 || hasSilentHolder
 }

@@ -38,7 +38,7 @@ async function attempt<Value>(read: () => Value | Promise<Value>): Promise<Value
   }
 }
 
-/** Translate the errors of LevelDB. */
+/** Translates the errors of LevelDB. */
 function readError(err: unknown): unknown {
   if (!(err instanceof Error && 'code' in err)) return err
   if (err.code === 'LEVEL_CORRUPTION') return new CorruptError(`LevelDB: ${err.message}`, { cause: err })

@@ -12,7 +12,7 @@ import { join } from 'node:path'
 import { readManifest } from './manifest.ts'
 import { readLogRecords, sequenceOf } from './write-ahead-log.ts'
 
-/** Delete the logs of a closed database that do not follow the log before them. */
+/** Deletes the logs of a closed database that do not follow the log before them. */
 export async function dropWritesAfterGap(directory: string): Promise<void> {
   const numberOf = (name: string): number => Number.parseInt(name, 10)
   const logs = (await readdir(directory)).filter((name) => name.endsWith('.log'))

@@ -16,7 +16,7 @@ const DELAY_MS = 100
 /** Without truncation, a power cut leaves an older number instead of an empty file. */
 const OVERWRITE = constants.O_WRONLY | constants.O_CREAT
 
-/** Undefined: the file is missing or damaged. */
+/** The number of the last operation that is known to be synced. Undefined: the file is missing or damaged. */
 export async function readSyncRecord(directory: string): Promise<number | undefined> {
   const content = await readFile(join(directory, NAME)).catch(() => null)
   const payload = content && payloadOf(KEY, content)
@@ -35,7 +35,7 @@ export class SyncRecord {
     this.#sequence = sequence
   }
 
-  /** A batch with so many operations is on disk. */
+  /** A batch with this many operations is on disk. */
   synced(operations: number): void {
     this.#sequence += operations
     this.#timer ??= setTimeout(() => this.#write(), DELAY_MS).unref()

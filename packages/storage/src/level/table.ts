@@ -33,7 +33,7 @@ interface TableOptions extends AbortOptions {
 }
 
 /**
- * Check all tables of a closed database.
+ * Checks all tables of a closed database.
  *
  * @throws {CorruptError} when a table is damaged.
  */
@@ -84,7 +84,7 @@ async function readFooter(reader: BlockReader): Promise<{ readonly metaIndex: Sp
   })
 }
 
-/** Read a block that is a list of other blocks. */
+/** Reads a block that is a list of other blocks. */
 async function readSpans(reader: BlockReader, span: Span, what: string): Promise<readonly Span[]> {
   const block = await reader.block(span, what)
   return readable(reader, span.offset, what, () => {

@@ -60,7 +60,7 @@ export async function readRoots(store: KeyValueStore): Promise<LogRoots> {
 }
 
 /**
- * Check the whole log, and compare it with the state.
+ * Checks the whole log, and compares it with the state.
  *
  * @throws {CorruptError} when the log is damaged.
  */

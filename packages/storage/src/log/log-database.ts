@@ -76,7 +76,7 @@ export class LogDatabase implements RaftLogStore {
     }
   }
 
-  /** Write a batch and sync it. `build` gets the log after the last batch. If `build` throws, nothing changes. */
+  /** Writes a batch and syncs it. `build` gets the log after the last batch. If `build` throws, nothing changes. */
   commit(build: (state: LogState) => BuiltBatch | Promise<BuiltBatch>): Promise<void> {
     // Do not try to write: a failed write would mean that data is lost.
     if (this.#isClosing) return Promise.reject(new StoppedError(`the log in ${this.#store.path} is closed`))
@@ -179,7 +179,7 @@ export class LogDatabase implements RaftLogStore {
   }
 
   /**
-   * Delete compacted entries. This happens later than the compaction, because no one reads these entries any more.
+   * Deletes compacted entries. This happens later than the compaction, because no one reads these entries any more.
    * These batches are synced too, so a power cut can tear only the last batch of the log.
    */
   #prune(): void {

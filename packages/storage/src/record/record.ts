@@ -13,7 +13,7 @@ export function newRecord(payloadBytes: number): Uint8Array {
   return Buffer.allocUnsafe(CHECKSUM_BYTES + payloadBytes)
 }
 
-/** Write the checksum into a record, and return it. */
+/** Writes the checksum into a record, and returns it. */
 export function addChecksum(key: Uint8Array, record: Uint8Array): number {
   const checksum = crc32c(record, crc32c(key), CHECKSUM_BYTES)
   writeUint32(record, 0, checksum)
@@ -56,7 +56,7 @@ export function mustReadPayload(
 }
 
 /**
- * Decode the payload of a record whose checksum is right.
+ * Decodes the payload of a record whose checksum is right.
  *
  * @throws {StorageFormatError} when another release has written it. This is not damage, so the database must not
  *   be replaced.

@@ -172,7 +172,7 @@ export class MemoryDisk {
     return [...readLogRecords(database.tornFile)].length - 1
   }
 
-  /** Let the next write or sync fail, or with `count` 2 the one after it, and so on. */
+  /** Lets the next write or sync fail, or with `count` 2 the one after it, and so on. */
   failAt(phase: DiskEvent['phase'], count: number, code: 'EIO' | 'ENOSPC' = 'EIO'): void {
     const number = (phase === 'write' ? this.#writes : this.#syncs) + count
     const next = this.intercept

@@ -34,7 +34,7 @@ interface CursorContext extends Pick<
 interface Missed {
   readonly after: number
   readonly upTo: number
-  /** See `FeedItem`. */
+  /** Even a pin with an old revision may be new, as after a snapshot or a rollback. */
   readonly isReplaced: boolean
 }
 

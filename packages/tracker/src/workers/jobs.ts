@@ -41,7 +41,7 @@ export const MISS: CopyEvent = { kind: 'failed', reason: 'miss' }
 const UNPIN: Wanted = { desired: 'unpin', pinBytes: 0, originsId: 0, report: undefined }
 /** Users wait for a report that may publish, so no holder leaves it to others for more turns. */
 const MAX_PUBLISHING_TURN = 3
-/** In one hour, the log names at most so many pins of each kind. */
+/** In one hour, the logger gets at most this many pins of each kind. */
 const MAX_NAMED = 10
 const HOUR_MS = 3_600_000
 /** How long a status waits for the IPFS node. Other peers wait five seconds for the status. */

@@ -162,9 +162,9 @@ export class QuotaGuard {
   }
 
   /**
-   * Runs `fetch` while an owner of the pin has room.
+   * Runs `fetch` while an owner of the pin has quota left.
    *
-   * @throws {QuotaExceededError} when no owner has room for the content. The node then has no new pin.
+   * @throws {QuotaExceededError} when no owner has enough quota left for the content. The node then has no new pin.
    */
   async fetch(record: PinRecord, signal: AbortSignal, fetch: Fetch): Promise<CompleteCopy> {
     const { ipfs } = this.#context
@@ -285,7 +285,7 @@ export class QuotaGuard {
   /**
    * Records what has arrived.
    *
-   * @returns true if an owner has room for it.
+   * @returns true if an owner has enough quota left for it.
    */
   async #decide(cid: CID, arrived: Arrived | null): Promise<boolean> {
     return await this.#inTurn(async () => {

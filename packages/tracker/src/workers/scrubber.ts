@@ -106,7 +106,9 @@ async function findCopies(
   return await askNode(context, complete, signal)
 }
 
-/** Those of the copies that the node knows as complete, with its figures. Records the others as lost. */
+/**
+ * Returns the copies that the node reports as complete, with their sizes and check times. Records the others as lost.
+ */
 async function askNode(
   context: ScrubContext,
   asked: readonly Pick<Checked, 'pin'>[],

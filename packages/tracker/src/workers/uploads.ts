@@ -176,7 +176,7 @@ export class Uploads {
 
 /** Whether the tracker keeps this content by itself, or must not keep it. */
 function isSettled({ pin }: PinRecord, row: KnownCopy | undefined, { isFresh }: Ended): boolean {
-  // A complete copy of this peer counts as a row. So after the first look, only a finished hand-over has none.
+  // A complete copy of this peer counts as a row. So after the first check, only a finished hand-over has none.
   if (row === undefined) return !isFresh
   if (row.failure?.code === 'ERR_QUOTA_EXCEEDED') return true
   return isKeptWhole(row) || (isComplete(row) && row.mode === pin.mode)

@@ -22,7 +22,7 @@ const PONG_FRAME = Uint8Array.of(KIND.pong)
 const TARGET_DELAY = 0.1
 /** At 1 Mbit/s, they add a tenth of a second to the queue. */
 const GROWTH_BYTES = 12 << 10
-/** With few pongs, each one would acknowledge so much that the line seems faster than it is. */
+/** With few pongs, each one would acknowledge so much that the connection seems faster than it is. */
 const PINGS_PER_WINDOW = 8
 
 /** How a frame relates to the frames that wait. By default, it queues behind them. */

@@ -21,7 +21,7 @@ const BACKOFF = { firstMs: 50, maxMs: 1_000 }
 const FAILURES_WORTH_A_WARNING = 4
 /** The first keep-alive follows a message after this part of an election timeout. Heartbeats come more often. */
 const FIRST_KEEP_ALIVE = 0.4
-/** The stream to a peer that is not a member ends after so many election timeouts without a message. */
+/** The stream to a peer that is not a member ends after this many election timeouts without a message. */
 const IDLE_ELECTION_TIMEOUTS = 4
 
 /** One attempt to open the stream. A newer attempt replaces it, and then its result is ignored. */

@@ -20,7 +20,7 @@ import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
 import { orderOf } from './message-order.ts'
 import { RaftSender } from './raft-sender.ts'
 
-/** A connection is closed after so many election timeouts without a frame. */
+/** A connection is closed after this many election timeouts without a frame. */
 const SILENT_ELECTION_TIMEOUTS = 10
 /** The keep-alive frames that a peer sends to all members together, in one election timeout. */
 const KEEP_ALIVES = 3

@@ -26,7 +26,7 @@ export async function isEmptyDag(getBlock: GetBlock, root: CID): Promise<boolean
   return true
 }
 
-/** Undefined: the block has data. */
+/** The links of a block without data. Undefined: the block has data. */
 async function readLinksIfEmpty(getBlock: GetBlock, cid: CID): Promise<readonly CID[] | undefined> {
   const known = cid.multihash.code === IDENTITY ? cid.multihash.digest : findEmptyBlock(cid)
   if (known?.length === 0) return []

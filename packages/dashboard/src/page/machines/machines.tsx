@@ -61,7 +61,7 @@ export function Machines({ status }: { readonly status: ClusterStatus }): JSX.El
   )
 }
 
-/** Undefined: not known now, or there is no other machine. */
+/** Reads which machines can be taken away safely. Undefined: not known now, or there is no other machine. */
 function useDepartures({ relation, members }: ClusterStatus): Departures | undefined {
   const hasOthers = relation === 'member' && members.length > 1
   const key = [relation, ...members.map(({ peerId, reachable }) => `${peerId} ${reachable}`)].join()

@@ -22,7 +22,7 @@ export function Button({ label, icon, look, ...attributes }: ButtonProps): JSX.E
   )
 }
 
-/** Shows nothing without a text. */
+/** Shows an error message, or nothing if `text` is undefined. */
 export function Alert({ text, children }: RenderableProps<{ readonly text: string | undefined }>): JSX.Element | null {
   if (text === undefined) return null
   return (

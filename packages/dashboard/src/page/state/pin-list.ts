@@ -173,7 +173,7 @@ export class PinList {
     return page(await Array.fromAsync(client.names({ search, after, limit: PAGE_ROWS + 1, signal })), undefined)
   }
 
-  /** Undefined: the filter selects by name. */
+  /** The CIDs that a filter selects. Undefined: the filter selects by name. */
   async #cidsOf(filter: Filter, signal: AbortSignal): Promise<readonly string[] | undefined> {
     if (filter.kind === 'everything') return undefined
 

@@ -25,7 +25,7 @@ export interface IpfsRoot {
 }
 
 /**
- * The position of a batch of roots in the synchronization of a node with the pinset.
+ * The phase of the synchronization between a node and the pinset that a batch of roots belongs to.
  *
  * - `first`: the node forgets all public pins, its position and the deny rules. Then it serves the public pins of this
  *   batch and of later batches.
@@ -85,7 +85,7 @@ export interface IpfsAccess {
   beginRoots(options?: AbortOptions): Promise<PinsetPosition | undefined>
   /** Ends the hold that `AccessChanges.isOnHold` has begun. */
   resume(options?: AbortOptions): Promise<void>
-  /** Replaces these rows of `Denylist.rows`. An empty text removes a row. */
+  /** Replaces these rows of `Denylist.rows`. An empty string removes a row. */
   setDenyRows(rows: readonly (readonly [key: string, text: string])[], options?: AbortOptions): Promise<void>
   /** Some of the recursive public pins that contain this CID, as the node knows them. Asks no other node. */
   publicPins(cid: CID, options?: AbortOptions): Promise<readonly CID[]>
@@ -93,8 +93,7 @@ export interface IpfsAccess {
    * A long poll for the CIDs that the node wants to search outside of the cluster, and that have no permit yet. Waits
    * up to ten seconds for the first one.
    *
-   * Each call also ends the decision about the CIDs of the previous call: those that `permitSearch` has not allowed are
-   * refused.
+   * Each call also refuses the CIDs of the previous call that `permitSearch` has not allowed.
    */
   takeSearchRequests(options?: AbortOptions): Promise<readonly CID[]>
   /**

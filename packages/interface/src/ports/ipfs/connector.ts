@@ -52,11 +52,14 @@ export interface NameRecord {
 export interface ResolvedName {
   /** `/ipfs/CID`, perhaps with a path below the CID. */
   readonly path: string
-  /** One record for each IPNS key on the way, in order. */
+  /** One record for each IPNS key that was followed, in order. */
   readonly records: readonly NameRecord[]
 }
 
-/** The IPFS node for all parts except the tracker, which alone knows when a garbage collection is safe. */
+/**
+ * `IpfsConnector` without garbage collection. All components except the tracker get this type, because only the tracker
+ * knows when a collection is safe.
+ */
 export type IpfsWithoutCollection = Omit<IpfsConnector, 'collectGarbage' | 'ownCollections'>
 
 /**
@@ -88,7 +91,7 @@ export interface IpfsConnector extends IpfsContent, IpfsCopies {
   /**
    * Imports content. A directory comes after its content, and the roots come last.
    *
-   * A lease protects the content from garbage collection. Each upload has its own, and no other call ends it.
+   * A lease protects the content from garbage collection. Each upload has its own lease, which no other call ends.
    *
    * @throws {IncompleteDagError} when a root of a CAR file lacks blocks.
    */

@@ -118,7 +118,7 @@ export interface HasOptions extends AbortOptions {
    * options.
    *
    * Each member that does not respond lowers this number by one, but not below 1. A Kubo cannot tell which pins contain
-   * a DAG, so there the root block is enough. If all members use Kubo, one holder is enough.
+   * a DAG, so it counts if it has the root block. If all members use Kubo, one holder is enough.
    */
   readonly pinnedCopies?: number | undefined
   /** A peer asks only this member, and fails if the member does not respond. */

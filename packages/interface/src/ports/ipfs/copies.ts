@@ -58,7 +58,7 @@ export interface FetchedPin extends PinToMake, Pick<Pin, 'visibility'> {
 export interface ExpectedSize {
   /** The size in the pinset. */
   readonly knownBytes?: number | undefined
-  /** The estimate of a member. If so many bytes fit, no block has to be read. */
+  /** The size as a member has estimated it. If this size fits, the node reads no block to check the space. */
   readonly estimatedBytes?: number | undefined
   /** Do not refuse the content because of the sizes that its blocks declare. They may be wrong. */
   readonly ignoresDeclared?: boolean | undefined
@@ -72,7 +72,7 @@ export interface FetchOptions extends AbortOptions {
   readonly onProgress?: (progress: PinProgress) => void
   /**
    * Called with a sentence for people about the search for nodes that have the content. With Kubo, it tells only why
-   * origins have failed. An empty text clears the last sentence.
+   * origins have failed. An empty string clears the last sentence.
    */
   readonly onSearch?: (found: string) => void
 }
@@ -100,8 +100,8 @@ export interface NodeBatch {
   /** Removes the pins that this cluster has made or adopted. */
   readonly unpins?: readonly CID[] | undefined
   /**
-   * Fetches missing and damaged blocks, verifies them, and pins. Give one pin of any size, or many of some megabytes.
-   * A pin fails with `NotArrivedError` when no block has come for two minutes.
+   * Fetches missing and damaged blocks, verifies them, and pins. Pass either one pin of any size, or many small pins of
+   * a few megabytes. A pin fails with `NotArrivedError` when no block has come for two minutes.
    */
   readonly fetches?: readonly FetchedPin[] | undefined
 }
@@ -196,7 +196,7 @@ export interface DagStat {
   readonly provenance?: Provenance | undefined
 }
 
-/** The size of the distinct blocks that are in all of these roots, and in none of the other roots. */
+/** The size of the distinct blocks that are in the DAGs of all these roots, and in no DAG of the other roots. */
 export interface OverlapGroup {
   /** Indexes into the list of roots, in ascending order. */
   readonly roots: readonly number[]
@@ -212,8 +212,8 @@ export interface StatOptions extends AbortOptions {
    * How much the node must find out. It returns more if that costs nothing. For `completeness` and `size`, a Kubo reads
    * all blocks. The built-in node walks its index only for `size`.
    *
-   * For `pin`, the built-in node has a DAG only if a recursive pin contains it. A Kubo has no index that could tell, so
-   * it responds as for `root`.
+   * For `pin`, the built-in node reports a DAG only if a recursive pin contains it. A Kubo has no index that could
+   * tell, so it responds as for `root`.
    *
    * @default 'root'
    */
@@ -293,8 +293,8 @@ export interface IpfsCopies {
   /** What the node stores of each DAG. Asks no other node. */
   stat(cids: readonly CID[], options?: StatOptions): Promise<readonly DagStat[]>
   /**
-   * Connects to the origins, and asks them whether they have the first blocks. Takes at most two seconds; a slower dial
-   * goes on for the next call.
+   * Returns, for each pin, whether one of its origins has the root block. Takes at most two seconds. A slower dial
+   * continues in the background, so that the next call can use the connection.
    */
   askOrigins(
     pins: readonly Pick<Pin, 'cid' | 'origins' | 'visibility'>[],

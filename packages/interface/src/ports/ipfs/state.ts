@@ -41,7 +41,7 @@ export interface IpfsStorage {
   readonly usedBytes: number
   /** Bytes that the node can still store. */
   readonly freeBytes: number
-  /** The part of `usedBytes` that no pin needs, and that the node deletes to make room. Missing: none. */
+  /** The part of `usedBytes` that no pin needs, and that the node deletes when it needs the space. Missing: none. */
   readonly reclaimableBytes?: number
   /** Names the setting that limits `freeBytes`, for people. Missing if the disk is the limit. */
   readonly limit?: string

@@ -72,14 +72,14 @@ export interface UnixfsOptions {
    */
   readonly maxHamtFanout?: number | undefined
   /**
-   * Store the dates of files and directories. The same file with another date then has another CID. Excludes
-   * `rawLeaves`.
+   * Store the dates of files and directories. The same file with another date then has another CID. Cannot be combined
+   * with `rawLeaves`.
    *
    * @default false
    */
   readonly preserveMtime?: boolean | undefined
   /**
-   * Store the permissions of files and directories. Excludes `rawLeaves`.
+   * Store the permissions of files and directories. Cannot be combined with `rawLeaves`.
    *
    * @default false
    */

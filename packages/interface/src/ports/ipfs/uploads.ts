@@ -111,9 +111,9 @@ export interface ImportOptions extends AddOptions {
    */
   readonly pin?: (Partial<PinOptions> & { readonly owner?: string | undefined }) | undefined
   /**
-   * With `pin`: make shards of about this size at most. `auto`: the cluster chooses the size.
+   * With `pin`: the approximate maximum size of a shard. `auto`: the cluster chooses the size.
    *
-   * @default shards only for content that fits on too few members
+   * @default shards only for content that is too large for enough of the members
    */
   readonly shardBytes?: number | 'auto' | undefined
   /** Identifies an upload that has several CAR files. All files with the same id go to the same members. */
@@ -185,9 +185,12 @@ export interface IpfsAddOptions extends AddOptions {
    * lease, because its garbage collection also deletes recent uploads.
    */
   readonly onPartLease?: (lease: Lease) => void
-  /** Called for each root of a CAR file that lacks blocks. Yields those that other peers have, as CAR sections. */
+  /**
+   * Called for each root of a CAR file that lacks blocks. Yields the missing blocks that other peers have, as CAR
+   * sections.
+   */
   readonly gather?: (root: CID) => AsyncIterable<Uint8Array>
-  /** Asked before `gather`. If it returns false, the upload fails instead. */
+  /** Called before `gather`. If it returns false, the upload fails instead. */
   readonly mayGather?: () => boolean
   /** Replaces the import into this node. The function may store the blocks on other members, or call `importHere`. */
   readonly route?: ((upload: BlockImport, importHere: ImportBlocks) => Promise<ImportedBlocks>) | undefined

@@ -176,7 +176,7 @@ export class OversizedPins implements Startable {
     return await members.plans.ask({ kind: 'divided', units: [{ ...unit, parts }], copies }, { signal })
   }
 
-  /** Undefined: an earlier walk has shown that the content is too large. */
+  /** Cuts the DAG of a pin into pieces. Undefined: an earlier walk has shown that the content is too large. */
   async #cut(
     record: PinRecord,
     { roomBytes, maxPieceBytes, earlier }: Packing & { readonly roomBytes: number },

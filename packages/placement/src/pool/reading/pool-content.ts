@@ -159,7 +159,7 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
     return await resolvePath(reader.getBlock, root, names, missing)
   }
 
-  /** Ask all of these for blocks. A busy member may not count as reachable, and one that is gone fails at once. */
+  /** The members to ask for blocks. A busy member may not count as reachable, and one that is gone fails at once. */
   listOthers(): readonly PeerId[] {
     const { members, peerId: self } = this.#components.consensus.status()
     return members.flatMap(({ peerId }) => (peerId === self ? [] : peerId))

@@ -33,7 +33,7 @@ export interface EarlierShards extends EarlierCut {
   readonly pieces: ReadonlyMap<string, ShardList>
 }
 
-/** So many of the longest CIDs stay below 1 MiB. */
+/** This many of the longest CIDs stay below 1 MiB. */
 const LINKS_PER_BLOCK = 4096
 
 /** Packs all pieces into fewer than `MAX_SHARDS` shards. Keeps the earlier shards that are still needed as a whole. */

@@ -54,8 +54,8 @@ export async function readVersions({ filters }: Target, signal: AbortSignal): Pr
 }
 
 /**
- * Writes the oldest version first. So a failure leaves the newest version as it was, and a site never falls back to an
- * old version.
+ * Writes the oldest version first. So a failure leaves the newest version as it was, and a website never falls back to
+ * an old version.
  *
  * @throws {Error} at the first failure. Its message says how many versions are done.
  */

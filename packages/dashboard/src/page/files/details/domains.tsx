@@ -46,7 +46,7 @@ export function PublishedDomain({ domain, served, problem }: DomainStatus): JSX.
   )
 }
 
-/** Undefined: the name is only for this computer, and this machine has no public gateway. */
+/** The URL of a domain. Undefined: the domain is only for this computer, and this machine has no public gateway. */
 function findAddress(domain: string): string | undefined {
   if (!domain.endsWith('.localhost')) return `https://${domain}/`
 
