@@ -1,5 +1,5 @@
 /** Behind a load balancer, a client reads from one peer what it has just written to another. */
-import { type AbortOptions, type Consensus, NoLeaderError, UnconfirmedReadError } from '@pinset/interface'
+import { type AbortOptions, type Consensus, NoLeaderError } from '@pinset/interface'
 import { waitBriefly } from '@pinset/resources'
 
 const CATCH_UP_MS = 2_000
@@ -18,6 +18,5 @@ export async function catchUp(
 /** Rethrows the error of a read that comes before a write. A `NoLeaderError` then says that nothing has changed. */
 export function explainNoLeader(cause: unknown): never {
   if (!(cause instanceof NoLeaderError)) throw cause
-  const why = cause instanceof UnconfirmedReadError ? `the write found no leader ${cause.detail}` : cause.message
-  throw new NoLeaderError(`${why}; nothing has changed, so you can repeat it`, { cause })
+  throw new NoLeaderError(`${cause.message}; nothing has changed, so you can repeat it`, { cause })
 }

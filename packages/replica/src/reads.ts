@@ -14,7 +14,6 @@ import {
   type StateSnapshot,
   StoppedError,
   toError,
-  UnconfirmedReadError,
 } from '@pinset/interface'
 
 import { CONSENSUS_METHODS } from './codec/rpc-codec.ts'
@@ -197,7 +196,9 @@ export class Reader {
     if (await conditions.until(isConfirmed, { deadlineMs, signal })) return this.#confirmed.index
 
     const last = this.#failure === undefined ? '' : ` (last: ${this.#failure})`
-    throw new UnconfirmedReadError(`within ${limits.leaderWaitMs / 1000} s: ${this.#runtime.describeQuorum()}${last}`)
+    throw new NoLeaderError(
+      `the request found no leader within ${limits.leaderWaitMs / 1000} s: ${this.#runtime.describeQuorum()}${last}`,
+    )
   }
 
   #askLeader(): void {

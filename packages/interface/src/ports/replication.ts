@@ -1,5 +1,4 @@
 /** What every replicated state machine has: members, a leader and a status. */
-import { NoLeaderError } from '../errors.ts'
 import type { AbortOptions, AddPeerOptions, RemoveOptions, Startable, Written } from '../options.ts'
 import type { Membership, MembershipAt, MultiaddrText, PeerId, ReplicaMemberStatus, SettingsChange } from '../peer.ts'
 import type { MemberSettingsChange } from '../suffrage.ts'
@@ -225,15 +224,4 @@ export interface Replication extends Startable {
   lastIndex(): number
   /** The index up to which a snapshot has replaced the log. Null: this peer has the whole log. */
   snapshotIndex(): number | null
-}
-
-/** No leader has confirmed a linearizable read in time. Other peers and clients receive a plain `NoLeaderError`. */
-export class UnconfirmedReadError extends NoLeaderError {
-  /** The time limit and the cause, such as `within 6 s: no quorum`. */
-  readonly detail: string
-
-  constructor(detail: string) {
-    super(`no leader confirmed the read ${detail}`)
-    this.detail = detail
-  }
 }
