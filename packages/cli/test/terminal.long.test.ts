@@ -274,6 +274,15 @@ describe('a terminal window', () => {
     )
   })
 
+  it('says that a public folder may contain a private pin if a peer cannot tell', async () => {
+    await pin('photos')
+    override(cluster, 'visibility', () => async () => ({ visibility: 'private' as const, uncheckedPeers: ['p1'] }))
+
+    for (const command of ['pinset pin ls photos', 'pinset pin set photos --private']) {
+      expect(await openWindow(200).run(command)).toMatch(/a public folder may still contain .*: p1 cannot tell/u)
+    }
+  })
+
   it('does not mention a stopped peer at a pin that this peer does not have to keep', async () => {
     await pin('photos', onlyOn(PEERS[0]))
     await shared.untilSettled()

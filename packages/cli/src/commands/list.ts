@@ -168,7 +168,7 @@ async function showPin(context: Context, what: string): Promise<void> {
   const pin = request === undefined ? merged : { ...merged, name: request.name, timestampMs: request.createdMs }
   if (!context.isTerminal) return await context.print(PIN.write(pin), pinText(pin))
 
-  const [{ visibility, reason }, peers, requests, owner] = await Promise.all([
+  const [{ visibility, reason, uncheckedPeers }, peers, requests, owner] = await Promise.all([
     client.visibility(cid),
     peerNames(client),
     names.requests({ cid }),
@@ -178,6 +178,7 @@ async function showPin(context: Context, what: string): Promise<void> {
   const bytes = requests[0]?.bytes ?? null
   const condition =
     visibility === 'private' && awaitsProvenance(pin) ? ', until all its content is known to come from outside' : ''
+  const doubt = uncheckedPeers ? `; a public folder may still contain it: ${uncheckedPeers.join(', ')} cannot tell` : ''
 
   const fields: readonly (readonly [string, string])[] = [
     ['NAME', pin.name],
@@ -186,7 +187,7 @@ async function showPin(context: Context, what: string): Promise<void> {
     ['PEERS', pin.placement.kind !== 'peers' ? allocationsText(pin, peers) : peersText(allocationsOf(pin), peers)],
     ['REPLICATION', max === ALL_PEERS ? '' : replicationText({ min, max })],
     ['PREFERRED', peersText(pin.userAllocations, peers)],
-    ['VISIBILITY', reason === 'parent' ? 'public, because a public pin contains it' : visibility + condition],
+    ['VISIBILITY', reason === 'parent' ? 'public, because a public pin contains it' : visibility + condition + doubt],
     ['MODE', pin.mode === 'direct' ? 'direct: only the first block' : ''],
     ['METADATA', tagsText(pin.metadata)],
     ['KEPT FOR', someOf(requests.map((each) => requestText(each, owner))).join(', ')],

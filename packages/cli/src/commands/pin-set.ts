@@ -86,7 +86,9 @@ async function setPin(context: Context, what: string, flags: SetFlags): Promise<
   }
 
   failIfStillPublic(reasons)
-  if (flags.private === true && !context.json) await noteKubos(context)
+  if (flags.private === true && !context.json) {
+    await noteKubos(context, "; even then, a public folder may still contain it, and Pinset's gateway serves that")
+  }
 }
 
 /** The peer may refuse one version for its content. Its error does not mention the versions before. */
@@ -137,7 +139,7 @@ function changeText(request: ListedRequest, change: RequestChange, isStillPublic
     change.visibility === 'private' &&
       (isStillPublic
         ? 'asks to be private'
-        : 'is private: only members get it, but other nodes keep what they have fetched, and parts with a public pin of their own stay public'),
+        : 'is private: only members get it, but other nodes keep what they have fetched, and whatever a public pin or folder contains stays public'),
   ]
 
   const subject = Object.keys(change).join() === 'keep' ? request.name : versionText(request)

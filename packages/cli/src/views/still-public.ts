@@ -27,7 +27,7 @@ export async function findStillPublic<Pin extends Labelled>(
     const found = await context.client.visibility(pin.cid, { consistency: 'linearizable' })
     if (found.uncheckedPeers !== undefined) {
       context.note(
-        `warning: ${found.uncheckedPeers.join(', ')} cannot tell whether a public folder contains ${pin.label}; repeat this command later, or check the public folders yourself if a peer uses a Kubo`,
+        `warning: a public folder may still contain ${pin.label}: ${found.uncheckedPeers.join(', ')} cannot tell; repeat this command later, or check the public folders yourself if a peer uses a Kubo`,
       )
     }
     if (found.visibility === 'public') {
@@ -71,12 +71,16 @@ async function reasonText(context: Context, found: ContentVisibility): Promise<s
   return `${requestText(other, reader)} is public and ${relation}; to change that: ${change}`
 }
 
-/** Names the members with a Kubo, which knows neither private content nor deny rules. */
-export async function noteKubos(context: Context): Promise<void> {
+/**
+ * Names the members with a Kubo, which knows neither private content nor deny rules.
+ *
+ * @param remark - follows the advice.
+ */
+export async function noteKubos(context: Context, remark = ''): Promise<void> {
   for await (const peer of context.client.peers()) {
     if (peer.ipfs?.servesEverybody !== true) continue
     context.note(
-      `warning: ${peer.name} uses a Kubo, which still gives its content to every IPFS node that can reach it; to stop that, close the ports of this Kubo to outsiders`,
+      `warning: ${peer.name} uses a Kubo, which still gives its content to every IPFS node that can reach it; to stop that, close the ports of this Kubo to outsiders${remark}`,
     )
   }
 }

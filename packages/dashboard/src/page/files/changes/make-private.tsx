@@ -11,7 +11,10 @@ import { type ChangeProps, DomainWarning, readVersions, type Target, TargetList,
 
 export function MakePrivate({ targets, onSuccess }: ChangeProps): JSX.Element {
   const subject = subjectOf(targets)
-  const success = `${subject} ${targets.length === 1 ? 'is' : 'are'} private`
+  const [verb, pronoun] = targets.length === 1 ? ['is', 'it'] : ['are', 'them']
+  const success = cluster.hasKubo.value
+    ? `${subject} ${verb} set to private, but a public folder may still contain ${pronoun}`
+    : `${subject} ${verb} private`
   const run: Action = (_, task) =>
     runBatch({ items: targets, steps: [makePrivate, checkPrivate], success, onSuccess }, task)
 
@@ -25,8 +28,8 @@ export function MakePrivate({ targets, onSuccess }: ChangeProps): JSX.Element {
       <DomainWarning targets={targets} />
       {cluster.hasKubo.value && (
         <p class="note is-warning">
-          A machine with a Kubo still gives it to every IPFS node that can reach it. Such a machine also cannot tell
-          whether a public folder contains it.
+          A machine with a Kubo still gives it to every IPFS node that can reach it. A public folder may also still
+          contain it, and such a machine cannot tell. Check your public folders yourself.
         </p>
       )}
     </Form>
@@ -50,7 +53,7 @@ async function checkPrivate(target: Target, signal: AbortSignal): Promise<void> 
     for (const name of found.uncheckedPeers ?? []) unchecked.add(name)
   }
 
-  // A repeat would not help with a Kubo, and the form has warned of it.
+  // A repeat would not help with a Kubo, so the form and its final message warn of it.
   for (const { name, ipfs } of cluster.peers.value.values()) {
     if (ipfs?.servesEverybody === true) unchecked.delete(name)
   }
