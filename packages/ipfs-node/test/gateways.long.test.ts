@@ -1,6 +1,7 @@
 /** Fetches from gateways that respond well, slowly or with wrong bytes. */
 import * as dagCbor from '@ipld/dag-cbor'
 import { type Block, carHeader, carSection, cidOf } from '@pinset/dag'
+import { fetchPins } from '@pinset/model'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createServer } from 'node:https'
 import { getCACertificates, setDefaultCACertificates } from 'node:tls'
@@ -81,6 +82,28 @@ describe.skipIf(!hasTools('openssl'))('a gateway', () => {
   ])('sends single blocks if its CAR response %s', async (_, respond) => {
     await expectPin(await nodeWith(await start(withCar(respond))))
   })
+
+  it('resumes a pin although the gateway serves only the links of blocks that it has just sent', async () => {
+    const bytes = dagCbor.encode([root.cid])
+    const top: Block = { cid: cidOf(bytes, 'dag-cbor', 'sha2-256', 1), bytes }
+    const levels = [[top], [root], leaves]
+    let knownLevels = 1
+    const gateway = await start((request, res) => {
+      const isAsked = ({ cid }: Block): boolean => request.url?.includes(cid.toString()) === true
+      const level = levels.slice(0, knownLevels).findIndex((blocks) => blocks.some(isAsked))
+      if (level < 0 || isCar(request)) return res.writeHead(404).end()
+      knownLevels = Math.max(knownLevels, level + 2)
+      return res.end(levels[level]?.find(isAsked)?.bytes)
+    })
+    const node = await nodeWith(gateway)
+    for (const { cid } of [top, root]) await node.pin(cid, { mode: 'direct' })
+
+    // The gateway restarts.
+    knownLevels = 1
+    const pin = { cid: top.cid, mode: 'recursive', name: '', origins: [gateway.address] } as const
+    const [result] = await fetchPins(node.ipfs, [pin], { signal: AbortSignal.timeout(20_000) })
+    expect(result).not.toBeInstanceOf(Error)
+  }, 30_000)
 
   it('cannot store blocks that are not part of the DAG', async () => {
     const foreign = leafOf(bytesOf(100, 1000))

@@ -2,6 +2,7 @@
 import { type Block, carSection, DagFrontier, RAW } from '@pinset/dag'
 import { type FetchedPin, NotArrivedError, SourceError } from '@pinset/interface'
 import { type GatewayAddress, type GatewayClient, parseGateway } from '@pinset/sources'
+import type { CID } from 'multiformats/cid'
 
 import type { KuboCopiesComponents } from './kubo-copies.ts'
 import type { KuboPinOptions } from './kubo-pins.ts'
@@ -77,11 +78,25 @@ export async function importFromGateways(
 
   async function* missingBlocks(gateway: GatewayAddress): AsyncGenerator<Block> {
     const frontier = new DagFrontier(pin.cid)
+    const parents = new WeakMap<CID, CID>()
+    // A gateway in front of a Kubo serves an inner block only if it has recently sent the parent.
+    const getBlock = (cid: CID): Promise<Uint8Array> =>
+      gateways.block(gateway, cid, signal).catch(async (err: unknown) => {
+        if (!parents.has(cid) || pin.shardOf !== undefined) throw err
+        const above: CID[] = []
+        for (let parent = parents.get(cid); parent !== undefined; parent = parents.get(parent)) above.push(parent)
+        for (const parent of above.toReversed()) await gateways.block(gateway, parent, signal)
+        return await gateways.block(gateway, cid, signal)
+      })
+
     for (const cid of frontier) {
       const stored = await blocks.read(cid, signal)
-      const bytes = typeof stored === 'string' ? await gateways.block(gateway, cid, signal) : stored
+      const bytes = typeof stored === 'string' ? await getBlock(cid) : stored
       if (bytes !== stored) yield { cid, bytes }
-      if (isDag) frontier.add(await blocks.links(cid, bytes, signal))
+
+      const links = isDag ? await blocks.links(cid, bytes, signal) : []
+      for (const link of links) parents.set(link, cid)
+      frontier.add(links)
     }
   }
 

@@ -1,4 +1,5 @@
 /** A trustless gateway as a source of blocks. */
+import { visitDag } from '@pinset/dag'
 import { messageOf } from '@pinset/interface'
 import type { GatewayAddress, GatewayClient } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
@@ -129,6 +130,23 @@ export class Gateway implements BlockSource {
     } finally {
       clearInterval(timer)
     }
+  }
+
+  /**
+   * Requests the stored blocks above the missing ones again, from the root down. Below the root, the gateway hears only
+   * of links that it has sent itself.
+   */
+  async rereadParents(
+    root: CID,
+    store: Pick<BlockStore, 'index' | 'isComplete' | 'size'>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    await visitDag(root, MAX_REQUESTS, async (cid) => {
+      if (store.isComplete(cid) || store.size(cid) === undefined) return []
+      const signals = AbortSignal.any([signal, this.#closed.signal])
+      const bytes = await this.#client.block(this.#address, cid, signals).catch(() => undefined)
+      return bytes === undefined || signals.aborted ? [] : store.index.links(cid)
+    })
   }
 
   close(): void {

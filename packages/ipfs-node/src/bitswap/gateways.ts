@@ -23,10 +23,10 @@ const UNUSED_MS = 300_000
 const MAX_PULLS = 2
 
 export interface GatewaysComponents {
-  readonly wants: Pick<Wants, 'connected' | 'disconnected' | 'receiveBlock' | 'receivePresence'>
+  readonly wants: Pick<Wants, 'askHas' | 'connected' | 'disconnected' | 'receiveBlock' | 'receivePresence'>
   /** The sources that `wants` asks. The gateways are added here. */
   readonly sources: Map<string, BlockSource>
-  readonly store: Pick<BlockStore, 'size' | 'isComplete' | 'markForeign'>
+  readonly store: Pick<BlockStore, 'index' | 'size' | 'isComplete' | 'markForeign'>
   readonly logger: Logger
 }
 
@@ -119,6 +119,19 @@ export class Gateways {
       // This throws the errors of the disk.
       await options.transfer.flush()
     }
+  }
+
+  /**
+   * A gateway in front of a Kubo serves an inner block only if it has recently sent the parent. A resumed fetch has the
+   * parents already, so this requests them again.
+   */
+  async rereadParents(url: string, root: CID, signal: AbortSignal): Promise<void> {
+    const { store, wants } = this.#components
+    if (store.size(root) === undefined) return
+
+    // `askHas` checks whether the gateway may learn the root.
+    const confirmed = await wants.askHas(url, [root], signal)
+    if (confirmed.length > 0) await this.#gateways.peek(url)?.rereadParents(root, store, signal)
   }
 
   stop(): void {

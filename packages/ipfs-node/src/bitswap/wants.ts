@@ -51,6 +51,8 @@ export class Session {
   skipsMembers = false
   /** Called again and again while no member sends a block, and outsiders must not be asked for it. */
   onBlocked: (() => void) | undefined
+  /** Called when one of `gateways` does not send a block. */
+  onRefusal: ((url: string) => void) | undefined
 
   constructor(pin?: CID | 'upload', shardOf?: CID) {
     this.shardOf = shardOf
@@ -258,7 +260,10 @@ export class Wants {
     const want = this.#wants.get(key)
     // A reaction would tell an outsider that this node wants the block.
     if (want === undefined || !this.#mayAsk(peer, want)) return
-    if (want.session.gateways.has(peer)) want.session.gateways.set(peer, failure)
+    if (want.session.gateways.has(peer)) {
+      want.session.gateways.set(peer, failure)
+      if (!has) want.session.onRefusal?.(peer)
+    }
 
     if (has) {
       want.session.havers.add(peer)

@@ -37,6 +37,7 @@ const ASK_ORIGINS_MS = 2_000
 /** The time limit of the search for stored parts. Without a limit, one lost block would stall the whole fetch. */
 const SEARCH_STORED_MS = 5_000
 const PROVE_AGAIN_MS = 10_000
+const REREAD_AGAIN_MS = 60_000
 const FOUND = new Error('a member has the block')
 const WHOLE_COPY = `SELECT dagBytes AS bytes, checkedMs, length, provenance FROM blocks
   WHERE multihash = ? AND codec = ? AND pending = 0`
@@ -79,7 +80,7 @@ export interface PinsComponents {
   readonly store: BlockStore
   readonly bitswap: Pick<Bitswap, 'get'> & Partial<Pick<Bitswap, 'askHas' | 'proveForeign'>>
   readonly dagTransfer?: Pick<DagTransfer, 'pull' | 'canPullFrom'>
-  readonly gateways?: Pick<Gateways, 'expect' | 'pull'>
+  readonly gateways?: Pick<Gateways, 'expect' | 'pull' | 'rereadParents'>
   readonly origins?: Pick<Origins, 'connect'>
 }
 
@@ -269,6 +270,7 @@ export class Pins {
       this.#proveParents(pin, proving.signal).then(again, again)
     }
 
+    using _ = this.#rereadAfterRefusals(pin, session)
     try {
       return await this.#add(pin, session, call)
     } catch (cause) {
@@ -281,6 +283,23 @@ export class Pins {
       session.onBlocked = undefined
       proving?.abort()
     }
+  }
+
+  /** See `Gateways.rereadParents`. `Wants` repeats the refused requests by itself. */
+  #rereadAfterRefusals({ cid, isRecursive, shardOf }: PinToAdd, session: Session): Disposable | undefined {
+    const { gateways } = this.#components
+    // No gateway has the list of a shard.
+    if (gateways === undefined || !isRecursive || shardOf !== undefined) return undefined
+
+    const ended = new AbortController()
+    const nextMs = new Map<string, number>()
+    session.onRefusal = (url) => {
+      if (performance.now() < (nextMs.get(url) ?? 0)) return
+      nextMs.set(url, Infinity)
+      const pause = (): void => void nextMs.set(url, performance.now() + REREAD_AGAIN_MS)
+      gateways.rereadParents(url, cid, ended.signal).then(pause, pause)
+    }
+    return { [Symbol.dispose]: () => ended.abort() }
   }
 
   /**
