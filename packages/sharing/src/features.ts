@@ -40,7 +40,7 @@ export class Features {
     const monitors = this.#parts.flatMap((each) => each.monitors ?? [])
     const workers = this.#parts.flatMap((each) => each.workers ?? [])
     this.workers = [this.#served, ...monitors, startAfterHold(peer, workers)]
-    this.routing = createPublicRouting(peer, this.#parts)
+    this.routing = createPublicRouting(peer, this.#parts, this.#unapplied)
   }
 
   /** Returns the present problems of all features. Needs no quorum. */

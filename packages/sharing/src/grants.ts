@@ -4,9 +4,10 @@
  */
 import type { Website } from '@pinset/api'
 import type { ExtensionHost } from '@pinset/consensus/internal'
-import { NoLeaderError, type UnappliedEntries } from '@pinset/interface'
+import { NoLeaderError, type OwnedName, type UnappliedEntries } from '@pinset/interface'
 import { ANY_DENY_RULE } from '@pinset/privacy'
 import type { Table } from '@pinset/replica'
+import type { CID } from 'multiformats/cid'
 import { raceSignal } from 'race-signal'
 
 import type { FeatureTables, FeatureWebsite, GrantingExtension } from './feature.ts'
@@ -75,14 +76,23 @@ export function createWebsite(
       const version = name && (await raceSignal(served.choose(name), signal)).served
       if (!name || !version) return undefined
 
-      const mayBeTakenDown =
-        unapplied.mayChange(ANY_DENY_RULE) ||
-        unapplied.mayChange({ kind: 'name', owner: name.owner, name: name.name }) ||
-        unapplied.mayChange({ kind: 'pin', cid: version.cid })
-      if (mayBeTakenDown) throw notUpToDate()
+      requireNoTakedown(unapplied, name, version.cid)
       return version
     },
   }
+}
+
+/** @throws {NoLeaderError} when an unapplied entry may take this version of a name down. */
+export function requireNoTakedown(
+  unapplied: Pick<UnappliedEntries, 'mayChange'>,
+  { owner, name }: OwnedName,
+  cid: CID,
+): void {
+  const mayBeTakenDown =
+    unapplied.mayChange(ANY_DENY_RULE) ||
+    unapplied.mayChange({ kind: 'name', owner, name }) ||
+    unapplied.mayChange({ kind: 'pin', cid })
+  if (mayBeTakenDown) throw notUpToDate()
 }
 
 export function notUpToDate(): NoLeaderError {
