@@ -36,8 +36,8 @@ interface CoreComponents extends Pick<CoreStartOptions, 'onWaiting'> {
 export interface Core {
   /** Carries the messages of Raft, snapshots and RPCs between the members. */
   readonly transport: Transport
-  /** Applies LogPin, LogUnpin, AddPeer and RmPeer. Its type hides the writes of `pinLog`. */
-  readonly consensus: Omit<PinsetConsensus, keyof PinLog>
+  /** Applies LogPin, LogUnpin, AddPeer and RmPeer. Its type hides `propose` and the writes of `pinLog`. */
+  readonly consensus: Omit<PinsetConsensus, keyof PinLog | 'propose'>
   /** Only for the visibility gate. */
   readonly pinLog: PinLog
   /** Calls other members, and handles their calls. A follower also forwards its writes with it. */

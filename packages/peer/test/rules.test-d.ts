@@ -57,6 +57,10 @@ export async function skipTheGate(
   await core.pinLog.logPin(request)
   // @ts-expect-error -- a part cannot get the write by declaring a wider port, because the peer's `consensus` lacks it.
   await core.consensus.logPin(request)
+
+  void core.consensus.logUnpin
+  // @ts-expect-error -- nor can a part propose the command itself.
+  void core.consensus.propose
 }
 
 export async function publishInARewrite(consensus: Consensus, id: PinRequestId): Promise<void> {

@@ -249,7 +249,12 @@ export interface RewriteOptions extends Pick<WriteOptions, 'actor' | 'signal'> {
   readonly ifModifiedIndex: number
 }
 
-/** The writes that set the options of pin requests, and so can publish content. Only the visibility gate gets them. */
+/**
+ * The writes that set the options of pin requests, and so can publish content. Only the visibility gate gets them.
+ *
+ * The second way to publish is `Consensus.logUpdates`: the provenance `foreign` publishes a request without a
+ * visibility.
+ */
 export interface PinLog {
   /**
    * Records a pin request. Resolves when it is applied on this peer.
