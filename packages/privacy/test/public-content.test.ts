@@ -286,6 +286,35 @@ describe('PublicContent with a Kubo', () => {
     expect(await isServed(store('new'))).toBe(true)
   })
 
+  it('serves the known blocks of the public list during a walk, but not those of a removed version', async () => {
+    const { consensus, content, kubo, store, isServed } = await startWithKubo()
+    const [kept, removed] = [CID.createV1(RAW, cidOf('kept').multihash), store('removed')]
+    const old = store([removed])
+    for (const cid of [old, store([kept])]) await consensus.put({ ...LIST, cid })
+    expect(await isServed(cidOf('unknown'))).toBe(false)
+
+    const slow = Promise.withResolvers<void>()
+    kubo.isFree = slow.promise
+    onTestFinished(() => slow.resolve())
+    await consensus.logUnpin(old)
+    await expect(content.open(removed)).rejects.toMatchObject({ code: 'ERR_OVERLOADED' })
+    await expect(content.open(kept)).resolves.toBeDefined()
+  })
+
+  it('reads the public list again for a report only if the report makes it public', async () => {
+    const { consensus, store, reads, isServed, leaf } = await startWithKubo()
+    const cid = store([leaf, 'list'])
+    await consensus.put({ ...LIST, cid, visibility: undefined })
+    expect(await isServed(leaf)).toBe(false)
+    await consensus.logUpdates([{ cid, provenance: 'foreign', ifMode: 'recursive' }])
+    expect(await isServed(leaf)).toBe(true)
+
+    reads.length = 0
+    await consensus.logUpdates([{ cid, bytes: 1 }])
+    expect(await isServed(cidOf('unknown'))).toBe(false)
+    expect(reads).toEqual([])
+  })
+
   it('is busy for public, private and unknown blocks alike while a slow walk runs', async () => {
     const { consensus, content, kubo, store, isServed, leaf } = await startWithKubo()
     const secret = store('secret')

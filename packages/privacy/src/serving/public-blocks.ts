@@ -7,7 +7,7 @@
  */
 import type { ExtensionHost } from '@pinset/consensus/internal'
 import { dagKey, LinkCache, RAW, readableLinks } from '@pinset/dag'
-import { type Consensus, INTERNAL_OWNER, type IpfsContent, type PinRecord } from '@pinset/interface'
+import { type Consensus, INTERNAL_OWNER, type IpfsContent, type PinChange } from '@pinset/interface'
 import { findRequests, visibilityOf } from '@pinset/model'
 import { pause, waitBriefly } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
@@ -31,6 +31,8 @@ export class PublicBlocks {
   #served = new LinkCache<CID>()
   /** The pin above each block of the internal pins, by `dagKey`. */
   #internal = new Map<string, CID>()
+  /** The result of the previous walk, while a new walk fills `#internal`. */
+  #earlier: ReadonlyMap<string, CID> | undefined
   /** When the next walk is due, as in `performance.now()`. */
   #nextWalkMs = 0
   #walk: Promise<void> | undefined
@@ -51,7 +53,8 @@ export class PublicBlocks {
    * other links under another codec.
    */
   pinsAbove(cid: CID): readonly CID[] {
-    return [this.#served.get(dagKey(cid)), this.#internal.get(dagKey(cid))].filter((pin) => pin !== undefined)
+    const key = dagKey(cid)
+    return [this.#served.get(key), this.#internal.get(key), this.#earlier?.get(key)].filter((pin) => pin !== undefined)
   }
 
   /** Remembers the links of a checked block of a recursive public pin. */
@@ -68,6 +71,7 @@ export class PublicBlocks {
   forget(): void {
     this.#served = new LinkCache()
     this.#internal = new Map()
+    this.#earlier = undefined
     this.outdate()
   }
 
@@ -81,9 +85,11 @@ export class PublicBlocks {
 
     if (this.#walk === undefined && !this.#stopped.aborted && performance.now() >= this.#nextWalkMs) {
       this.#nextWalkMs = Infinity
+      this.#earlier = this.#internal
       this.#internal = new Map()
       this.#walk = this.#readLinks(this.#internal).finally(() => {
         this.#walk = undefined
+        this.#earlier = undefined
       })
       this.#waiting = waitBriefly(this.#walk, WAIT_MS)
     }
@@ -133,7 +139,8 @@ export class PublicBlocks {
   }
 }
 
-/** Whether the cluster itself has requested this pin. */
-export function isInternal(record: PinRecord | undefined): boolean {
-  return record?.requests.some(({ owner }) => owner === INTERNAL_OWNER) === true
+/** Whether a pin of the cluster itself has changed. A report counts only if it changes the visibility. */
+export function changesInternalPin({ before, record, isReport }: PinChange): boolean {
+  if (isReport === true && before && record && visibilityOf(before.pin) === visibilityOf(record.pin)) return false
+  return (record ?? before)?.requests.some(({ owner }) => owner === INTERNAL_OWNER) === true
 }

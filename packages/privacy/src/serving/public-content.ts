@@ -32,7 +32,7 @@ import pLimit from 'p-limit'
 import { readDenylist, watchDenylist } from '../deny/deny-table.ts'
 import { MemberSearch, type MemberSearchComponents, type Search } from './member-search.ts'
 import type { NodeAccess } from './node-access.ts'
-import { isInternal, PublicBlocks } from './public-blocks.ts'
+import { changesInternalPin, PublicBlocks } from './public-blocks.ts'
 import { PublicModes } from './public-modes.ts'
 
 export interface PublicContentComponents extends MemberSearchComponents {
@@ -116,7 +116,7 @@ export class PublicContent implements Startable {
     const onChanges = (changes: readonly PinChange[]): void => {
       // A new pin and the report of a copy take no right away.
       if (changes.some(({ before, isReport }) => before !== undefined && isReport !== true)) invalidate()
-      if (changes.some(({ before, record }) => isInternal(record ?? before))) this.#blocks.outdate()
+      if (changes.some(changesInternalPin)) this.#blocks.outdate()
     }
     const onStatus = ({ relation, isLeftBehind }: ClusterStatus): void => {
       this.#isAbsent = relation === 'removed' || isLeftBehind
