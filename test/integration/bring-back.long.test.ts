@@ -159,7 +159,7 @@ describe('removed pins', { timeout: 180_000 }, () => {
     const before = pool.readDisks()
     await pool.removeAll()
     for (const { node } of pool.peers) {
-      const bytes = Buffer.alloc((await node.store.space.usage()).freeBytes)
+      const bytes = Buffer.alloc((await node.store.space.usage()).freeOrReservedBytes)
       const cid = cidOf(bytes, 'raw', 'sha2-256', 1)
       using transfer = node.store.begin(cid)
       await transfer.put(cid, bytes)

@@ -15,7 +15,7 @@ import { RAW } from './hashes.ts'
 
 export interface DagSpaceComponents {
   /** Needs to be exact only if these bytes do not fit. Undefined: they fit, or the space is not known. */
-  measure(bytes: number): Promise<IpfsStorage | undefined>
+  measureUnlessFits(bytes: number): Promise<IpfsStorage | undefined>
   /** Whether the node has all blocks of each DAG. */
   has(cids: readonly CID[]): Promise<readonly boolean[]>
   /** Gets a block from any source. Undefined: it has not come, so the DAG is not refused. */
@@ -71,7 +71,7 @@ export async function checkDagSpace(
   }
   if (bytes === undefined) return {}
 
-  const storage = await node.measure(bytes)
+  const storage = await node.measureUnlessFits(bytes)
   if (storage === undefined || findSpaceRefusal(storage, bytes) === undefined) return { bytes }
   if ((await node.has([root]))[0] === true) return { bytes, missingBytes: 0 }
 

@@ -41,7 +41,10 @@ describe('the garbage collector', () => {
           await beforeEnd
           return { oldestMs: Infinity, lackingBytes: neededBytes }
         },
-        store: { space: { lackingBytes: async () => (isAlmostFull ? 1 : 0) }, db: { nowMs: () => performance.now() } },
+        store: {
+          space: { bytesToFreeIfAlmostFull: async () => (isAlmostFull ? 1 : 0) },
+          db: { nowMs: () => performance.now() },
+        },
         table: { damaged: () => [] },
         logger: silentLogger,
       },

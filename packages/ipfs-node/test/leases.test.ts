@@ -285,7 +285,7 @@ describe('the reclaimable bytes', () => {
   it('are counted once for many refusals, and again after an unpin', async () => {
     await start({ maxBytes: 1000 * KB })
     const measure = async (): Promise<number | undefined> =>
-      (await node.store.space.measure(2000 * KB))?.reclaimableBytes
+      (await node.store.space.measureUnlessFits(2000 * KB))?.reclaimableBytes
     const pinned = await pin(createDag(50 * KB))
     remove(await pin(createDag(30 * KB)))
     await measure()
@@ -339,7 +339,7 @@ describe('an almost full disk', () => {
     expect(areComplete(old, young)).toEqual([true, true])
     await pass(10 * MINUTE_MS)
     expect(areComplete(old, young)).toEqual([false, true])
-    expect(await node.store.space.lackingBytes()).toBe(0)
+    expect(await node.store.space.bytesToFreeIfAlmostFull()).toBe(0)
   })
 })
 

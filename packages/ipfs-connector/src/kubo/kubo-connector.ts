@@ -330,7 +330,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
 
   async #findRefusal(pin: FetchedPin, signal: AbortSignal): Promise<NoSpaceError | undefined> {
     const node: DagSpaceComponents = {
-      measure: (bytes) => this.#limit.measure(bytes),
+      measureUnlessFits: (bytes) => this.#limit.measureUnlessFits(bytes),
       has: (cids) => this.has(cids, { signal }),
       read: (cid) => readAnywhere(this.#parts, this.gateways, { ...pin, cid }, signal),
     }

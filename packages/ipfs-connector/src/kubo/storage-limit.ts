@@ -85,7 +85,7 @@ export class StorageLimit {
   }
 
   /** Measures the space again, unless `bytes` fit according to the last measurement. Then returns undefined. */
-  async measure(bytes: number): Promise<IpfsStorage | undefined> {
+  async measureUnlessFits(bytes: number): Promise<IpfsStorage | undefined> {
     return bytes <= (await this.#storage()).freeBytes ? undefined : await this.#measure()
   }
 
@@ -95,7 +95,7 @@ export class StorageLimit {
    * @throws {NoSpaceError} when the upload is larger than the whole limit.
    */
   async admitUpload(bytes: number): Promise<void> {
-    const storage = await this.measure(bytes)
+    const storage = await this.measureUnlessFits(bytes)
     const refusal = storage && findSpaceRefusal(storage, bytes, Infinity)
     if (refusal !== undefined) throw refusal
   }

@@ -134,7 +134,7 @@ export class BatchWriter {
   async #writeIfItFits({ blocks, bytes }: Batch): Promise<number> {
     const { disk, diskCheck, space } = this.#store
     if (blocks.length === 0) return 0
-    const lackingBytes = await space.take(blocks, bytes)
+    const lackingBytes = await space.takeFreeSpace(blocks, bytes)
     if (lackingBytes > 0) return lackingBytes
 
     try {
@@ -168,7 +168,7 @@ export class BatchWriter {
     const { freeUpSpace = async () => false } = this.#init
     const tentative = this.#findTentativeUpload(batch) ?? (await this.#findGrowingTentative(batch))
     const uploadBytes = this.#countUploadBytes(batch, lackingBytes)
-    if (await freeUpSpace(lackingBytes + space.extraBytes(), uploadBytes, tentative !== undefined)) return
+    if (await freeUpSpace(lackingBytes + space.collectAheadBytes(), uploadBytes, tentative !== undefined)) return
 
     const failing = tentative ?? findLargest(this.#findGrowing(batch))
     const cause = await (tentative ? this.#explainTentative(tentative) : space.createError(countExpectedBytes(failing)))

@@ -131,7 +131,7 @@ class Collection {
   /** Packs that cannot be compacted. Their dead bytes give no space, so the next round ends more leases. */
   readonly #stuck = new Set<number>()
   /** The part of `neededBytes` that a waiting write has asked for only to spare the next collections. */
-  readonly #extraBytes: number
+  readonly #collectAheadBytes: number
   #lackingBytes: number
   /** The lacking bytes that a compaction would not give yet. */
   #bytesToDelete = 0
@@ -142,7 +142,7 @@ class Collection {
   constructor(store: BlockStore, options: CollectOptions) {
     this.#store = store
     this.#options = options
-    this.#extraBytes = store.space.extraBytes()
+    this.#collectAheadBytes = store.space.collectAheadBytes()
     this.#lackingBytes = options.neededBytes ?? 0
   }
 
@@ -231,7 +231,7 @@ class Collection {
 
     const { fromMs = Infinity } = this.#store.transfers.recentParts ?? {}
     const freedBytes = neededBytes - this.#bytesToDelete + stepBytes
-    return leasedMs >= fromMs && freedBytes >= Math.max(1, uploadBytes, neededBytes - this.#extraBytes)
+    return leasedMs >= fromMs && freedBytes >= Math.max(1, uploadBytes, neededBytes - this.#collectAheadBytes)
   }
 
   /** @returns false if no pack was worth it. */

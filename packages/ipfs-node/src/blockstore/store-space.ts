@@ -17,7 +17,7 @@ import { countReservedBytes, isBegunFetch, type Transfers, type TransferState } 
 
 const RESERVED_BYTES = 64 << 20
 /** Check the free space again after writing this many bytes. */
-const LOOK_AGAIN_BYTES = 16 << 20
+const MAX_GRANTED_BYTES = 16 << 20
 /** The disk is almost full if it has less free space than one of these. Alerts and the web page use the same limits. */
 const ALMOST_FULL_BYTES = 1e9
 const ALMOST_FULL_SHARE = 0.05
@@ -25,11 +25,11 @@ const ALMOST_FULL_SHARE = 0.05
  * A collection that needs space frees this share of the store in addition, because each collection reads the whole
  * index.
  */
-const SPARE_SHARE = 0.01
+const COLLECT_AHEAD_SHARE = 0.01
 /**
  * Compaction moves a whole pack. So a write that does not fit frees at least a tenth of a pack, or of a smaller store.
  */
-const SPARE_PACK_SHARE = 0.1
+const COLLECT_AHEAD_PACK_SHARE = 0.1
 
 export interface StoreSpaceInit {
   /** Created if it is missing. Its parent must exist. */
@@ -77,12 +77,12 @@ export class StoreSpace {
     })
   }
 
-  /** `freeBytes` includes `reservedBytes`, but not the reserve for a snapshot. */
-  async usage(): Promise<{ readonly blocks: number; readonly bytes: number; readonly freeBytes: number }> {
+  /** `freeOrReservedBytes` includes `reservedBytes`, but not the reserve for a snapshot. */
+  async usage(): Promise<{ readonly blocks: number; readonly bytes: number; readonly freeOrReservedBytes: number }> {
     const { maxBytes = Infinity } = this.#init
     const diskBytes = await this.#diskBytes()
     const { blocks, bytes } = this.#index.usage()
-    return { blocks, bytes, freeBytes: Math.max(0, Math.min(diskBytes, maxBytes - bytes)) }
+    return { blocks, bytes, freeOrReservedBytes: Math.max(0, Math.min(diskBytes, maxBytes - bytes)) }
   }
 
   /** The space for content. Cheap enough for every health check; see `SpaceMeter.refresh`. */
@@ -105,7 +105,7 @@ export class StoreSpace {
    * Returns undefined if `bytes` fit into the free space. Otherwise measures the space for content. The reclaimable
    * bytes are exact only if `bytes` do not fit even with them.
    */
-  async measure(bytes: number): Promise<IpfsStorage | undefined> {
+  async measureUnlessFits(bytes: number): Promise<IpfsStorage | undefined> {
     if (bytes <= this.#grantedBytes) return undefined
     const storage = await this.#readStorage()
     if (bytes <= storage.freeBytes) return undefined
@@ -125,27 +125,32 @@ export class StoreSpace {
   }
 
   /** The bytes that can be stored before the disk is almost full. Negative if it is almost full already. */
-  async spareBytes(): Promise<number> {
-    const { bytes, freeBytes } = await this.usage()
-    return Math.min(freeBytes - ALMOST_FULL_SHARE * (bytes + freeBytes), (await this.#diskBytes()) - ALMOST_FULL_BYTES)
+  async bytesUntilAlmostFull(): Promise<number> {
+    const { bytes, freeOrReservedBytes } = await this.usage()
+    return Math.min(
+      freeOrReservedBytes - ALMOST_FULL_SHARE * (bytes + freeOrReservedBytes),
+      (await this.#diskBytes()) - ALMOST_FULL_BYTES,
+    )
   }
 
   /** The bytes to free so that the disk is no longer almost full. 0 if it is not, or a tentative fetch fills it. */
-  async lackingBytes(): Promise<number> {
-    const spareBytes = await this.spareBytes()
-    if (spareBytes >= 0 || (await this.findTentative()).length > 0) return 0
-    return SPARE_SHARE * this.#index.usage().bytes - spareBytes
+  async bytesToFreeIfAlmostFull(): Promise<number> {
+    const bytesUntilAlmostFull = await this.bytesUntilAlmostFull()
+    if (bytesUntilAlmostFull >= 0 || (await this.findTentative()).length > 0) return 0
+    return COLLECT_AHEAD_SHARE * this.#index.usage().bytes - bytesUntilAlmostFull
   }
 
   /** What a collection for a write frees in addition, so that the next writes need no collection. */
-  extraBytes(): number {
+  collectAheadBytes(): number {
     const { bytes } = this.#index.usage()
-    return Math.max(SPARE_SHARE * bytes, SPARE_PACK_SHARE * Math.min(bytes, MAX_PACK_BYTES))
+    return Math.max(COLLECT_AHEAD_SHARE * bytes, COLLECT_AHEAD_PACK_SHARE * Math.min(bytes, MAX_PACK_BYTES))
   }
 
-  /** Whether these bytes need a large garbage collection: they exceed both the free space and `extraBytes`. */
+  /** Whether these bytes need a large garbage collection: they exceed both the free space and `collectAheadBytes`. */
   async isScarce(bytes: number): Promise<boolean> {
-    return bytes > this.#grantedBytes && bytes > this.extraBytes() && bytes > (await this.#readStorage()).freeBytes
+    return (
+      bytes > this.#grantedBytes && bytes > this.collectAheadBytes() && bytes > (await this.#readStorage()).freeBytes
+    )
   }
 
   /**
@@ -163,7 +168,7 @@ export class StoreSpace {
     }
     if (candidates.length === 0) return []
 
-    const storage = await this.measure(neededBytes)
+    const storage = await this.measureUnlessFits(neededBytes)
     const roomBytes = storage === undefined ? neededBytes : spaceOf(storage).roomBytes
     return candidates.filter((each) => each.neededBytes > roomBytes).map(({ fetch }) => fetch)
   }
@@ -174,7 +179,7 @@ export class StoreSpace {
    * @param bytes - at least the size of the blocks.
    * @returns how many more bytes are needed, or 0 if the blocks fit.
    */
-  async take(blocks: readonly Block[], bytes: number): Promise<number> {
+  async takeFreeSpace(blocks: readonly Block[], bytes: number): Promise<number> {
     const { maxBytes = Infinity, reservedBytes = RESERVED_BYTES } = this.#init
     this.#grantedBytes -= bytes
     if (this.#grantedBytes >= 0) return 0
@@ -185,7 +190,7 @@ export class StoreSpace {
     const neededBytes = sumBy(counted, (block) => block.bytes.byteLength)
     if (neededBytes > 0 && neededBytes > freeBytes) return neededBytes - freeBytes
 
-    this.#grantedBytes = Math.min(freeBytes - neededBytes, LOOK_AGAIN_BYTES)
+    this.#grantedBytes = Math.min(freeBytes - neededBytes, MAX_GRANTED_BYTES)
     return 0
   }
 
@@ -196,7 +201,7 @@ export class StoreSpace {
 
   /** The error for content that does not fit. It names the sizes if `expectedBytes` exceeds the room. */
   async createError(expectedBytes = 0): Promise<NoSpaceError> {
-    const storage = (await this.measure(expectedBytes)) ?? (await this.#readStorage())
+    const storage = (await this.measureUnlessFits(expectedBytes)) ?? (await this.#readStorage())
     return findSpaceRefusal(storage, expectedBytes) ?? createNoSpaceError(storage)
   }
 

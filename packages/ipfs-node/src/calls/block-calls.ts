@@ -152,12 +152,12 @@ function beginRead(store: BlockStore): Transfer {
   const transfer = store.begin()
   transfer.makeOptional()
 
-  let spareBytes: Promise<number> | undefined
+  let bytesUntilAlmostFull: Promise<number> | undefined
   let fetchedBytes = 0
   const put: Transfer['put'] = async (cid, bytes) => {
-    spareBytes ??= store.space.spareBytes().catch(() => 0)
+    bytesUntilAlmostFull ??= store.space.bytesUntilAlmostFull().catch(() => 0)
     fetchedBytes += bytes.byteLength
-    if (!isLeaf(cid, bytes) || fetchedBytes <= (await spareBytes)) await transfer.put(cid, bytes)
+    if (!isLeaf(cid, bytes) || fetchedBytes <= (await bytesUntilAlmostFull)) await transfer.put(cid, bytes)
   }
   return { ...transfer, put }
 }

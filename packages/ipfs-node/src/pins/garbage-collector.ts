@@ -45,7 +45,7 @@ type Permit = Pick<CollectOptions, 'findWanted' | 'signal'>
 
 export interface GarbageCollectorComponents {
   readonly collect: (options: CollectOptions) => AsyncGenerator<MultihashDigest, Collected>
-  readonly store: { readonly space: Pick<StoreSpace, 'lackingBytes'>; readonly db: Pick<Database, 'nowMs'> }
+  readonly store: { readonly space: Pick<StoreSpace, 'bytesToFreeIfAlmostFull'>; readonly db: Pick<Database, 'nowMs'> }
   readonly table: Pick<PinTable, 'damaged'>
   readonly logger: Logger
 }
@@ -184,7 +184,7 @@ export class GarbageCollector {
     try {
       if (!this.#isRested) return
 
-      const neededBytes = await store.space.lackingBytes()
+      const neededBytes = await store.space.bytesToFreeIfAlmostFull()
       const nowMs = store.db.nowMs()
       const ageMs = nowMs - this.#oldestMs
       const isDue = ageMs >= this.#leaseMs * (1 + LATE_SHARE) || (neededBytes > 0 && ageMs >= MIN_LEASE_MS)

@@ -388,7 +388,7 @@ export class Pins {
       return block
     }
     const node: DagSpaceComponents = {
-      measure: (bytes) => store.space.measure(bytes),
+      measureUnlessFits: (bytes) => store.space.measureUnlessFits(bytes),
       has: async (cids) => cids.map((cid) => store.isComplete(cid)),
       read: (cid) => read(cid, fetch.signal),
     }

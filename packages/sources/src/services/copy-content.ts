@@ -164,7 +164,7 @@ async function copyFitting(copy: Copy, pins: readonly PinToCopy[]): Promise<read
   for (const pin of together.postponed) {
     const node: DagSpaceComponents = {
       // The peer reports the copied bytes as reclaimable until they have their pins.
-      measure: async () => storage && addPinned(storage, progress.bytes - bytesBefore),
+      measureUnlessFits: async () => storage && addPinned(storage, progress.bytes - bytesBefore),
       has: (cids) => destination.has(cids),
       read: (cid) => readChecked(source, cid, pin.cid),
     }
