@@ -164,7 +164,7 @@ describe('removed pins', { timeout: 180_000 }, () => {
       using transfer = node.store.begin(cid)
       await transfer.put(cid, bytes)
       await transfer.flush()
-      await node.pins.addPresent([{ cid, isRecursive: true, owner: 'newer' }])
+      await node.pins.addPresent([{ cid, isRecursive: true, clusterId: 'newer' }])
       node.pins.remove(cid)
     }
     // A larger member changes the size of the shards, so they need new lists.

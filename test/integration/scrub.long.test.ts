@@ -53,7 +53,7 @@ describe('the scrub', () => {
     await peer.ask('root', `DELETE /pins/${String(removed)}`)
     await until(async () => table.get(removed) === undefined)
 
-    table.put({ cid: removed, isRecursive: true, owner: table.get(lost)?.owner ?? '' })
+    table.put({ cid: removed, isRecursive: true, clusterId: table.get(lost)?.clusterId ?? '' })
     table.delete(lost)
 
     await expect

@@ -152,7 +152,7 @@ async function play(
       try {
         for (const block of blocks) await transfer.put(block.cid, block.bytes)
         await transfer.flush()
-        await pins.addPresent([{ cid, isRecursive: true, owner: '' }])
+        await pins.addPresent([{ cid, isRecursive: true, clusterId: '' }])
       } finally {
         transfer[Symbol.dispose]()
       }

@@ -58,7 +58,7 @@ async function upload(blocks: readonly Block[], transfer = node.store.begin()): 
 async function pin(dag: Dag): Promise<Dag> {
   const hold = node.store.begin(dag.cid)
   await upload(dag.blocks)
-  await node.pins.addPresent([{ cid: dag.cid, isRecursive: true, owner: '' }])
+  await node.pins.addPresent([{ cid: dag.cid, isRecursive: true, clusterId: '' }])
   hold[Symbol.dispose]()
   return dag
 }
@@ -359,7 +359,7 @@ describe('a lease', () => {
     await start()
     const dag = await pin(createDag(30 * KB))
     await pass(30 * DAY_MS)
-    await node.pins.addPresent([{ cid: dag.cid, isRecursive: false, owner: '', mayWeaken: true }])
+    await node.pins.addPresent([{ cid: dag.cid, isRecursive: false, clusterId: '', mayWeaken: true }])
     await pass(6.9 * DAY_MS)
     expect(countStored(dag.blocks)).toBe(4)
     await pass(0.2 * DAY_MS)
@@ -444,7 +444,7 @@ describe('a damaged pin in a rebuilt index', () => {
     const restore = async ({ cid }: Block): Promise<unknown> =>
       await createChangeHandlers(node).apply(
         {
-          owner: '',
+          clusterId: '',
           pins: [{ cid, mode: 'recursive', keepsIncomplete: true }],
           unpins: [],
           fetches: [],

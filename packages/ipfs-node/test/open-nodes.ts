@@ -72,7 +72,7 @@ export async function putBlocks({ store }: IpfsNode, blocks: readonly Block[]): 
 }
 
 export function toPin({ cid }: Pick<Block, 'cid'>): PinToAdd {
-  return { cid, isRecursive: true, owner: '' }
+  return { cid, isRecursive: true, clusterId: '' }
 }
 
 /**
@@ -80,7 +80,7 @@ export function toPin({ cid }: Pick<Block, 'cid'>): PinToAdd {
  *
  * @throws the first cause of a failure.
  */
-export async function addPin(pins: Pins, pin: Omit<PinToAdd, 'owner'>, signal: AbortSignal): Promise<void> {
-  const [result] = await pins.addMany([{ ...pin, owner: '' }], { signal })
+export async function addPin(pins: Pins, pin: Omit<PinToAdd, 'clusterId'>, signal: AbortSignal): Promise<void> {
+  const [result] = await pins.addMany([{ ...pin, clusterId: '' }], { signal })
   if (result instanceof Error) throw result.cause instanceof Error ? result.cause : result
 }

@@ -65,11 +65,11 @@ describe('Pins.addPresent', () => {
 
   it('makes a recursive pin direct only if it may', async () => {
     const { pins } = await openTestNode()
-    const pin = { ...toPin(inline(one)), owner: 'first' }
-    await pins.addPresent([pin, { ...pin, isRecursive: false, owner: 'second' }])
-    expect(pins.table.get(pin.cid)).toEqual({ ...pin, owner: 'second' })
-    await pins.addPresent([{ ...pin, isRecursive: false, owner: 'third', mayWeaken: true }])
-    expect(pins.table.get(pin.cid)).toEqual({ ...pin, isRecursive: false, owner: 'third' })
+    const pin = { ...toPin(inline(one)), clusterId: 'first' }
+    await pins.addPresent([pin, { ...pin, isRecursive: false, clusterId: 'second' }])
+    expect(pins.table.get(pin.cid)).toEqual({ ...pin, clusterId: 'second' })
+    await pins.addPresent([{ ...pin, isRecursive: false, clusterId: 'third', mayWeaken: true }])
+    expect(pins.table.get(pin.cid)).toEqual({ ...pin, isRecursive: false, clusterId: 'third' })
   })
 })
 

@@ -18,7 +18,7 @@ describe('Reprovider', () => {
           cancelReprovide: async () => {},
         },
       },
-      table: { get: (cid) => ({ cid, isRecursive: true, owner: '' }), *list() {} },
+      table: { get: (cid) => ({ cid, isRecursive: true, clusterId: '' }), *list() {} },
       tops: { hasRoot: () => false, listRoots: () => [], settle: async () => {} },
       access: { isOnHold: false, isPublic: (cid) => cid.equals(PUBLIC) },
       logger: silentLogger,

@@ -158,7 +158,7 @@ describe('a rebuilt index', () => {
   it('keeps the bytes that a pin needs with another codec', async () => {
     const disk = await Disk.create(aliasOf(one), root)
     await disk.restart(() => fs.rmSync(disk.index))
-    disk.pins.table.put({ cid: root.cid, isRecursive: true, owner: '' })
+    disk.pins.table.put({ cid: root.cid, isRecursive: true, clusterId: '' })
     await disk.collect()
     expect(disk.sound()).toEqual(all)
   })

@@ -133,7 +133,7 @@ export const reconciliationMutants: readonly Mutant[] = [
   {
     id: 'content-reconcile-removes-foreign-pins',
     file: `${node}/calls/pin-calls.ts`,
-    find: ': pin.owner === owner) pins.remove(cid)',
+    find: ': pin.clusterId === clusterId) pins.remove(cid)',
     replace: ': true) pins.remove(cid)',
     harm: 'A data directory that joins another cluster loses the content of its old one.',
     test: { file: builtIn, name: 'pins of another cluster' },
@@ -141,7 +141,7 @@ export const reconciliationMutants: readonly Mutant[] = [
   {
     id: 'content-reconcile-counts-foreign-pins',
     file: `${node}/calls/pin-calls.ts`,
-    find: 'pin?.owner === owner ? pin : undefined',
+    find: 'pin?.clusterId === clusterId ? pin : undefined',
     replace: 'pin',
     harm: 'A peer takes the pin of its old cluster for its own, and can never remove it.',
     test: { file: builtIn, name: 'pins of another cluster' },

@@ -120,14 +120,14 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   readonly policy = BUILT_IN_POLICY
 
   readonly findPins: IpfsConnector['findPins'] = (cids, options) =>
-    this.#call('findPins', { owner: this.#owner, cids }, options)
+    this.#call('findPins', { clusterId: this.#clusterIdOrEmpty, cids }, options)
 
   readonly copies: IpfsConnector['copies'] = (pins, options) =>
-    this.#call('copies', { owner: this.#owner, pins: pins.map(toNodePin) }, options)
+    this.#call('copies', { clusterId: this.#clusterIdOrEmpty, pins: pins.map(toNodePin) }, options)
 
   readonly apply: IpfsConnector['apply'] = async ({ access, pins = [], unpins = [], fetches = [] }, options = {}) => {
     const { holderNodes = [], speculativeBytes, onProgress, onSearch, signal } = options
-    if (this.#owner === '' && pins.length + fetches.length > 0) throw noCluster()
+    if (this.#clusterIdOrEmpty === '' && pins.length + fetches.length > 0) throw noCluster()
 
     const applied = Promise.withResolvers<AppliedBatch['pinned']>()
     let reportedBlocks = 0
@@ -143,7 +143,14 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
 
     const changes = { access, pins: pins.map(toNodePin), unpins, fetches: fetches.map(toFetchedPin) }
     const { stallMs } = this.limits
-    const request = { ...changes, owner: this.#owner, revision: this.#revision, holderNodes, speculativeBytes, stallMs }
+    const request = {
+      ...changes,
+      clusterId: this.#clusterIdOrEmpty,
+      revision: this.#revision,
+      holderNodes,
+      speculativeBytes,
+      stallMs,
+    }
     const fetched = this.#call('apply', request, { signal }, report)
     fetched.catch(applied.reject)
     return { pinned: await applied.promise, unpinned: unpins.map(() => 'unpinned'), fetched }
@@ -151,7 +158,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
 
   async *ownPins(options?: AbortOptions): AsyncGenerator<readonly CID[]> {
     for (let after = 0; ;) {
-      const page = await this.#call('ownPins', { owner: this.#owner, after }, options)
+      const page = await this.#call('ownPins', { clusterId: this.#clusterIdOrEmpty, after }, options)
       if (page.cids.length === 0) return
 
       after = page.position
@@ -176,7 +183,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   readonly overlap: IpfsConnector['overlap'] = (cids, options) => this.#call('overlap', { cids }, options)
 
   readonly verify: IpfsConnector['verify'] = ({ cid, mode }, { onProgress, signal, ...options }) =>
-    this.#call('verify', { ...options, owner: this.#owner, cid, mode }, { signal }, ({ bytes = 0 }) =>
+    this.#call('verify', { ...options, clusterId: this.#clusterIdOrEmpty, cid, mode }, { signal }, ({ bytes = 0 }) =>
       onProgress?.({ bytes }),
     )
 
@@ -278,7 +285,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   }
 
   /** The id of the cluster. Without a cluster, it is the empty text, which matches no pin. */
-  get #owner(): string {
+  get #clusterIdOrEmpty(): string {
     return this.#clusterId() ?? ''
   }
 

@@ -43,10 +43,10 @@ export interface NodePin {
 }
 
 /**
- * `owner` is the id of the cluster. A data directory may join another cluster. That cluster does not see the old pins,
- * so it does not remove them. If it pins the same CID, it takes the old pin over.
+ * Each pin belongs to a cluster. A data directory may join another cluster. That cluster does not see the old pins, so
+ * it does not remove them. If it pins the same CID, it takes the old pin over.
  */
-type Owned<Request> = Request & { readonly owner: string }
+type InCluster<Request> = Request & { readonly clusterId: string }
 type Cids = { readonly cids: readonly CID[] }
 /** The revision that the peer has applied. */
 type Revision = { readonly revision?: number | undefined }
@@ -66,6 +66,7 @@ export interface NodeCalls {
     readonly lastIndexAtStart?: number | undefined
     readonly measuresSpace?: boolean | undefined
   }): IpfsState & { readonly storage: IpfsStorage }
+  /** The ids of connected IPFS nodes. */
   neighbours(request: object): readonly string[]
   /** The unverified records of an IPNS key in the DHT, in base64. */
   findRecords(request: { readonly name: string }): readonly string[]
@@ -77,11 +78,13 @@ export interface NodeCalls {
     readonly kubos: readonly string[]
   }): void
 
-  findPins(request: Owned<Cids>): readonly (IpfsPin | undefined)[]
-  copies(request: Owned<Pins>): readonly IpfsCopy[]
+  /** For each CID, the pin of this cluster. */
+  findPins(request: InCluster<Cids>): readonly (IpfsPin | undefined)[]
+  /** For each pin, whether its copy is complete, damaged or missing. */
+  copies(request: InCluster<Pins>): readonly IpfsCopy[]
   /** Sends `CallProgress.pinned` before the downloads, and returns their results. */
   apply(
-    request: Owned<Revision> & {
+    request: InCluster<Revision> & {
       readonly access?: AccessChanges | undefined
       readonly pins: readonly NodePin[]
       readonly unpins: readonly CID[]
@@ -92,22 +95,32 @@ export interface NodeCalls {
     },
   ): readonly (Fetched | undefined)[]
   /** One page. `after` is 0, or the position from the page before. An empty page is the last one. */
-  ownPins(request: Owned<{ readonly after: number }>): Cids & { readonly position: number }
+  ownPins(request: InCluster<{ readonly after: number }>): Cids & { readonly position: number }
   stat(request: Cids & Pick<StatOptions, 'needs'>): readonly DagStat[]
+  /** For each pin, whether one of its origins has the root block. */
   askOrigins(request: { readonly pins: readonly Pick<Pin, 'cid' | 'origins'>[] }): readonly boolean[]
+  /** For each pin, the size of its content. Undefined: the content is not complete. */
   sizes(request: Pins): readonly (number | undefined)[]
+  /** Like `sizes`, but also for incomplete content. */
   storedBytes(request: Pins): readonly number[]
+  /** The bytes that these DAGs share. */
   overlap(request: Cids): readonly OverlapGroup[]
   verify(
-    request: Owned<NodePin & Omit<VerifyOptions, 'onProgress' | 'signal'>>,
+    request: InCluster<NodePin & Omit<VerifyOptions, 'onProgress' | 'signal'>>,
   ): IpfsVerification & { readonly copy: IpfsCopy }
+  /** Reads and hashes many small DAGs. Repairs nothing. */
   recheck(request: Cids & Pick<VerifyOptions, 'maxBytesPerSecond' | 'sinceMs'>): void
+  /** The peer has compared the pins with the pinset, so the node may collect garbage. */
   reconciled(request: { readonly instance: string }): void
+  /** Waits until the node requests a garbage collection. */
   nextCollection(request: object): void
+  /** Lets the requested collection run, and returns at its end. */
   runCollection(request: object): void
+  /** Ends the requested collection without any deletion. */
   refuseCollection(request: object): void
   collectGarbage(request: object): IpfsGarbage
 
+  /** For each CID, whether the node has its whole DAG. With `blocks`: whether it has this one block. */
   has(request: Cids & { readonly blocks: boolean }): readonly boolean[]
   /** See `HasOptions.checkedWithinMs`. */
   checkBlocks(request: Cids & { readonly sinceMs: number }): readonly boolean[]
@@ -129,16 +142,25 @@ export interface NodeCalls {
     readonly isForeign?: boolean | undefined
     readonly mayReclaim?: boolean | undefined
   }): ImportStats
+  /** Ends leases of `importBlocks`. */
   release(request: { readonly leases: readonly string[] }): void
 
+  /** The position in the pinset that the node has stored. Undefined: it needs the whole pinset. */
   beginRoots(request: object): PinsetPosition | undefined
+  /** Ends the hold. */
   resume(request: object): void
   setDenyRows(request: { readonly rows: readonly (readonly [string, string])[] }): void
+  /** Some of the recursive public pins that contain this CID. */
   publicPins(request: { readonly cid: CID }): readonly CID[]
+  /** The CIDs for which the node wants to ask outsiders. */
   takeSearchRequests(request: object): readonly CID[]
+  /** Allows the node to ask outsiders for these CIDs. */
   permitSearch(request: Cids): void
+  /** For each pin, some of its _unproven_ blocks: blocks that are not known to be foreign. */
   findUnproven(request: Pins): readonly (readonly CID[])[]
+  /** Records that another member knows these blocks as foreign. */
   markForeign(request: Cids): void
+  /** Asks outsiders for the unproven blocks of a pin. */
   fetchUnproven(request: NodePin): void
 }
 

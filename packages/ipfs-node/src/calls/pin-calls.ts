@@ -53,9 +53,9 @@ export function createChangeHandlers(node: IpfsNode): Handlers<'apply'> {
       call.send({ pinned: hasPins ? await inOrder(() => changePins(node, request, call.signal)) : [] })
       if (fetches.length === 0) return []
 
-      const { owner, holderNodes, speculativeBytes, stallMs } = request
+      const { clusterId, holderNodes, speculativeBytes, stallMs } = request
       return await node.pins.addMany(
-        fetches.map((pin) => toPin(pin, owner)),
+        fetches.map((pin) => toPin(pin, clusterId)),
         { signal: call.signal, holderNodes, speculativeBytes, progress, stallMs },
       )
     },
@@ -93,14 +93,14 @@ function changeAccess(
 /** @returns the copies of the request's `pins`. */
 async function changePins(
   { garbage, pins, store }: IpfsNode,
-  { owner, pins: wanted, unpins, revision }: CallRequest<'apply'>,
+  { clusterId, pins: wanted, unpins, revision }: CallRequest<'apply'>,
   signal: AbortSignal,
 ): Promise<readonly (CompleteCopy | undefined)[]> {
   let copies: readonly (CompleteCopy | undefined)[] = []
   if (wanted.length > 0) {
     await store.check()
     copies = await pins.addPresent(
-      wanted.map((pin) => toPin(pin, owner)),
+      wanted.map((pin) => toPin(pin, clusterId)),
       { isRestoring: !garbage.isAllowed, signal },
     )
   }
@@ -112,7 +112,7 @@ async function changePins(
     for (const cid of unpins) {
       // An incomplete copy has no pin, but its lease begins now too.
       const pin = pins.table.get(cid)
-      if (pin === undefined ? store.size(cid) !== undefined : pin.owner === owner) pins.remove(cid)
+      if (pin === undefined ? store.size(cid) !== undefined : pin.clusterId === clusterId) pins.remove(cid)
     }
   })
   return copies
@@ -140,16 +140,16 @@ function describeProgress(node: IpfsNode, fetches: readonly NodePin[], progress:
 export function createQuestionHandlers(node: IpfsNode): Handlers<Questions> {
   const { store, pins } = node
   return {
-    findPins: ({ owner, cids }) =>
+    findPins: ({ clusterId, cids }) =>
       cids.map((cid) => {
-        const pin = findOwn(node, cid, owner)
+        const pin = findOwn(node, cid, clusterId)
         return pin && { mode: pin.isRecursive ? 'recursive' : 'direct', isOwn: true, isAdoptable: false }
       }),
-    async copies({ owner, pins: wanted }) {
+    async copies({ clusterId, pins: wanted }) {
       await store.check()
-      return wanted.map((pin) => findCopy(node, pin, owner))
+      return wanted.map((pin) => findCopy(node, pin, clusterId))
     },
-    ownPins: ({ owner, after }) => pins.table.page(owner, after, PAGE_PINS),
+    ownPins: ({ clusterId, after }) => pins.table.page(clusterId, after, PAGE_PINS),
     async stat({ cids, needs }, call) {
       if (needs === 'provenance') return cids.map((cid) => statProvenance(node, cid))
       if (needs === 'pin') return cids.map((cid) => ({ has: pins.table.contains(cid) ? 'all' : 'nothing' }))
@@ -189,9 +189,9 @@ export function createQuestionHandlers(node: IpfsNode): Handlers<Questions> {
 }
 
 async function verify(node: IpfsNode, request: CallRequest<'verify'>, call: Call): Promise<CallResult<'verify'>> {
-  const { owner, mode, sinceMs, maxBytesPerSecond, repairTimeoutMs, bases } = request
+  const { clusterId, mode, sinceMs, maxBytesPerSecond, repairTimeoutMs, bases } = request
   await node.store.check()
-  if (findCopy(node, request, owner).state === 'missing') {
+  if (findCopy(node, request, clusterId).state === 'missing') {
     return { blocks: 0, repaired: 0, lost: [], copy: { state: 'missing' } }
   }
 
@@ -202,7 +202,7 @@ async function verify(node: IpfsNode, request: CallRequest<'verify'>, call: Call
   call.report(() => progress)
 
   const startMs = Date.now()
-  const pin = toPin(request, owner)
+  const pin = toPin(request, clusterId)
   const options = { sinceMs, maxBytesPerSecond, repairTimeoutMs, bases, onProgress, signal: call.signal }
   const result = await verifyPin(node, pin, options)
 
@@ -231,13 +231,13 @@ function statProvenance({ access, store }: IpfsNode, cid: CID): DagStat {
   return { has: store.size(cid) === undefined ? 'nothing' : 'root', provenance: access.provenance(cid) }
 }
 
-function findOwn({ pins }: IpfsNode, cid: CID, owner: string): Pin | undefined {
+function findOwn({ pins }: IpfsNode, cid: CID, clusterId: string): Pin | undefined {
   const pin = pins.table.get(cid)
-  return pin?.owner === owner ? pin : undefined
+  return pin?.clusterId === clusterId ? pin : undefined
 }
 
-function findCopy(node: IpfsNode, { cid, mode }: NodePin, owner: string): IpfsCopy {
-  const pin = findOwn(node, cid, owner)
+function findCopy(node: IpfsNode, { cid, mode }: NodePin, clusterId: string): IpfsCopy {
+  const pin = findOwn(node, cid, clusterId)
   if (pin === undefined || (mode === 'recursive' && !pin.isRecursive)) return { state: 'missing' }
   return toCopy(node.pins.copy(pin))
 }
@@ -248,12 +248,12 @@ function toCopy(copy: CompleteCopy | undefined): IpfsCopy {
 
 function toPin(
   { cid, mode, mayWeaken, needsReport, keepsIncomplete, origins, size, shardOf }: NodePin,
-  owner: string,
+  clusterId: string,
 ): PinToAdd {
   return {
     cid,
     isRecursive: mode === 'recursive',
-    owner,
+    clusterId,
     mayWeaken,
     needsReport,
     keepsIncomplete,

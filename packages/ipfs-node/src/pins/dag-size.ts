@@ -19,7 +19,7 @@ const COMPLETE_ROOT = 'SELECT length, dagBytes FROM blocks WHERE multihash = ? A
 /** The bytes of the distinct blocks of a pin. Undefined if blocks are missing. */
 export async function dagSize(
   store: Store,
-  pin: Omit<Pin, 'owner'>,
+  pin: Omit<Pin, 'clusterId'>,
   signal: AbortSignal | undefined,
 ): Promise<number | undefined> {
   const { db, index } = store
@@ -38,7 +38,7 @@ export async function dagSize(
 /** The bytes of the distinct blocks that the store has of a pin. */
 export async function storedBytes(
   { db, index }: Store,
-  { cid, isRecursive }: Omit<Pin, 'owner'>,
+  { cid, isRecursive }: Omit<Pin, 'clusterId'>,
   signal: AbortSignal | undefined,
 ): Promise<number> {
   const root = index.find(cid)

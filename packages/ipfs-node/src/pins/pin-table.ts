@@ -9,13 +9,14 @@ export interface Pin {
   readonly cid: CID
   readonly isRecursive: boolean
   /** The id of the cluster that has made the pin. */
-  readonly owner: string
+  readonly clusterId: string
 }
 
 interface Row {
   readonly serial: number
   readonly cid: Uint8Array
   readonly isRecursive: number
+  /** The id of the cluster. */
   readonly owner: string
 }
 
@@ -51,7 +52,7 @@ export class PinTable {
 
   get(cid: CID): Pin | undefined {
     const row = this.#store.db.get<Row>(`SELECT isRecursive, owner FROM pins WHERE ${HAS_CID}`, ...keysOf(cid))
-    return row && { cid, isRecursive: row.isRecursive === 1, owner: row.owner }
+    return row && { cid, isRecursive: row.isRecursive === 1, clusterId: row.owner }
   }
 
   /** Whether a recursive pin has this CID as its root, or below its root. */
@@ -63,13 +64,13 @@ export class PinTable {
     return this.#store.db.get(sql, multihash.bytes, code) !== undefined
   }
 
-  put({ cid, isRecursive, owner }: Pin): void {
+  put({ cid, isRecursive, clusterId }: Pin): void {
     const { db, index } = this.#store
     const sql = `INSERT INTO pins (cid, block, isRecursive, owner) VALUES (?, ?, ?, ?)
       ON CONFLICT DO UPDATE SET isRecursive = excluded.isRecursive, owner = excluded.owner`
     db.transaction(() => {
       const { id } = index.reserve(cid)
-      db.run(sql, cid.bytes, id, Number(isRecursive), owner)
+      db.run(sql, cid.bytes, id, Number(isRecursive), clusterId)
       // The pin may have been recursive until now.
       if (!isRecursive) index.renewLease(id, { hadPin: true })
     })
@@ -80,10 +81,10 @@ export class PinTable {
    *
    * @returns false, and changes nothing, for any other pin.
    */
-  putIfNewAndComplete({ cid, isRecursive, owner }: Pin): boolean {
+  putIfNewAndComplete({ cid, isRecursive, clusterId }: Pin): boolean {
     const sql = `INSERT OR IGNORE INTO pins (cid, block, isRecursive, owner) SELECT ?, id, 1, ? FROM blocks
       WHERE multihash = ? AND codec = ? AND pending = 0`
-    return isRecursive && this.#store.db.run(sql, cid.bytes, owner, cid.multihash.bytes, cid.code).changes > 0
+    return isRecursive && this.#store.db.run(sql, cid.bytes, clusterId, cid.multihash.bytes, cid.code).changes > 0
   }
 
   /** Begins the lease of the content, also if it had no pin. */
@@ -105,10 +106,10 @@ export class PinTable {
     }
   }
 
-  /** The pins of this owner after a position, the oldest first. Null: of all owners. */
-  page(owner: string | null, after: number, limit: number): CallResult<'ownPins'> {
+  /** The pins of this cluster after a position, the oldest first. Null: of all clusters. */
+  page(clusterId: string | null, after: number, limit: number): CallResult<'ownPins'> {
     const sql = 'SELECT serial, cid FROM pins WHERE serial > ? AND owner = coalesce(?, owner) ORDER BY serial LIMIT ?'
-    const rows = this.#store.db.all<Row>(sql, after, owner, limit)
+    const rows = this.#store.db.all<Row>(sql, after, clusterId, limit)
     return { cids: rows.map(({ cid }) => cidFromBytes(cid)), position: rows.at(-1)?.serial ?? after }
   }
 

@@ -46,7 +46,7 @@ const DIRECT_COPY = `SELECT length AS bytes, checkedMs, length, provenance FROM 
 
 type CopyRow = CompleteCopy & { readonly length: number; readonly provenance: number }
 
-/** A pin that may exist already. Then it gets the new owner, but stays recursive unless `mayWeaken` is set. */
+/** A pin that may exist already. Then it moves to this cluster, but stays recursive unless `mayWeaken` is set. */
 export interface PinToAdd extends Pin {
   /** See `FetchedPin.shardOf`. */
   readonly shardOf?: CID | undefined
@@ -114,7 +114,7 @@ export class Pins {
    * Undefined unless the store has all blocks that this pin would need. Reads no block. In `bytes`, a block counts once
    * for each block that links to it.
    */
-  copy({ cid, isRecursive, needsReport }: Omit<PinToAdd, 'owner'>): PinnedCopy | undefined {
+  copy({ cid, isRecursive, needsReport }: Omit<PinToAdd, 'clusterId'>): PinnedCopy | undefined {
     const row = this.#components.store.db.get<CopyRow>(
       isRecursive ? WHOLE_COPY : DIRECT_COPY,
       cid.multihash.bytes,
@@ -232,7 +232,7 @@ export class Pins {
   #record(pin: PinToAdd): void {
     const known = this.table.get(pin.cid)
     if (known?.isRecursive !== true || pin.mayWeaken === true) this.table.put(pin)
-    else if (known.owner !== pin.owner) this.table.put({ ...known, owner: pin.owner })
+    else if (known.clusterId !== pin.clusterId) this.table.put({ ...known, clusterId: pin.clusterId })
     if (known?.isRecursive === true && !pin.isRecursive && pin.mayWeaken === true) this.#onUnpin()
   }
 

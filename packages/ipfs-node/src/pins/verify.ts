@@ -14,7 +14,7 @@ const BATCH_BLOCKS = 32
 /** Returns how many blocks were read and repaired, and which are lost. The repaired blocks are synced. */
 export async function verifyPin(
   { store, bitswap }: { readonly store: BlockStore; readonly bitswap: Pick<Bitswap, 'get'> },
-  { cid: root, isRecursive }: Omit<Pin, 'owner'>,
+  { cid: root, isRecursive }: Omit<Pin, 'clusterId'>,
   { bases = [], ...init }: VerifyOptions & { readonly signal: AbortSignal },
 ): Promise<IpfsVerification> {
   using transfer = store.begin(root)
