@@ -20,7 +20,7 @@ import {
   type PinRequestId,
   type PinsetPosition,
   type PinsetView,
-  type PinUpdate,
+  type PinAmendment,
   type QuotaChange,
   type ReadOptions,
   RefusedError,
@@ -148,7 +148,7 @@ export class PinsetConsensus
     return await this.#write({ kind: 'unpin-many', removals: removed.map((each) => toRemoval(each, options)) }, options)
   }
 
-  async logUpdates(given: readonly PinUpdate[], options: PinManyOptions = {}): ReturnType<PinLog['logPins']> {
+  async logUpdates(given: readonly PinAmendment[], options: PinManyOptions = {}): ReturnType<PinLog['logPins']> {
     const updates = given.map(({ cid, bytes, allocations = [], provenance, ifMode }) => ({
       cid,
       bytes,

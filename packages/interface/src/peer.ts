@@ -57,7 +57,7 @@ export const NO_MEMBERS: Membership = Object.freeze({
 })
 
 /** A change of the settings that all members share. */
-export type SettingsChange =
+export type SharedSettingsChange =
   | { readonly kind: 'new-secret'; readonly secret: Uint8Array }
   | { readonly kind: 'add-invitation'; readonly invitation: StoredInvitation }
   /** `invited`: the name or the id of an invitation. Revokes all invitations with this name. */

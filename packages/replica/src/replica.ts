@@ -18,7 +18,7 @@ import {
   type RemoveOptions,
   type ReplicaEvents,
   type Replication,
-  type SettingsChange,
+  type SharedSettingsChange,
   type StateSnapshot,
   StoppedError,
   toError,
@@ -337,7 +337,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     return await this.#change({ kind: 'change-member', peerId, vote, mayBeAway }, signal)
   }
 
-  async changeSettings(change: SettingsChange, { signal }: AbortOptions = {}): Promise<Written> {
+  async changeSettings(change: SharedSettingsChange, { signal }: AbortOptions = {}): Promise<Written> {
     return await this.#change(change, signal)
   }
 

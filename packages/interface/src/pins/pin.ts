@@ -70,7 +70,7 @@ export interface Pin extends PinOptions {
 }
 
 /** A change that the cluster makes to a pin by itself: its size, its allocations or its provenance. */
-export interface PinUpdate {
+export interface PinAmendment {
   readonly cid: CID
   /** The measured size of the pin. A new size causes no event, and does not change `modifiedIndex`. */
   readonly bytes?: number | undefined
@@ -81,7 +81,7 @@ export interface PinUpdate {
    * `uploaded` makes them private. `modifiedIndex` does not change, and only `foreign` causes an event.
    */
   readonly provenance?: 'foreign' | 'uploaded' | undefined
-  /** The update is refused if the pin has another mode by now. A size or a provenance is true only for one mode. */
+  /** The amendment is refused if the pin has another mode by now. A size or a provenance is true only for one mode. */
   readonly ifMode?: PinMode | undefined
 }
 

@@ -179,7 +179,10 @@ export interface ListedPin extends PinRequest {
 
 /** The options of `ClusterPins.pinMany`. */
 export interface PinListOptions extends Pick<PinWriteOptions, 'actor' | 'signal'>, Pick<WriterRights, 'isFeature'> {
-  /** Refuse to change pins that somebody has changed after this revision. */
+  /**
+   * Refuse to change pins that somebody has changed after this revision. Unlike `PinManyOptions.ifUnchangedSince`, it
+   * allows new pins, and does not count the writes of this list as changes.
+   */
   readonly unchangedSince?: number | undefined
   /**
    * Remove the requests that are not in the list, unless somebody has changed their pin meanwhile. If a request of the

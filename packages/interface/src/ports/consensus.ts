@@ -17,7 +17,7 @@ import type {
   UnpinWriteOptions,
 } from '../pins/pin-request.ts'
 import type { LogPinOptions } from '../pins/pin-write.ts'
-import type { Pin, PinUpdate } from '../pins/pin.ts'
+import type { Pin, PinAmendment } from '../pins/pin.ts'
 import type { StoredContent } from '../pins/shard.ts'
 import type { SizeSum } from '../pins/usage.ts'
 import type { QuotaChange } from '../user.ts'
@@ -361,7 +361,7 @@ export interface Consensus extends Replication {
    * @throws the same errors as `PinLog.logPin`.
    */
   logUpdates(
-    updates: readonly PinUpdate[],
+    updates: readonly PinAmendment[],
     options?: PinManyOptions,
   ): Promise<Committed<PinManyOutcome | RefusedOutcome>>
   /**

@@ -1,6 +1,13 @@
 /** What every replicated state machine has: members, a leader and a status. */
 import type { AbortOptions, AddPeerOptions, RemoveOptions, Startable, Written } from '../options.ts'
-import type { Membership, MembershipAt, MultiaddrText, PeerId, ReplicaMemberStatus, SettingsChange } from '../peer.ts'
+import type {
+  Membership,
+  MembershipAt,
+  MultiaddrText,
+  PeerId,
+  ReplicaMemberStatus,
+  SharedSettingsChange,
+} from '../peer.ts'
 import type { MemberSettingsChange } from '../suffrage.ts'
 
 /** The result of a write that is certainly in the log. */
@@ -166,7 +173,7 @@ export interface Replication extends Startable {
    * @throws {NoLeaderError} when no leader was found in time. Nothing has changed.
    * @throws {CommitOutcomeUnknownError} when the change was not confirmed. It may have taken effect.
    */
-  changeSettings(change: SettingsChange, options?: AbortOptions): Promise<Written>
+  changeSettings(change: SharedSettingsChange, options?: AbortOptions): Promise<Written>
 
   /** The settings at the applied revision, with the secret. Reads only memory. */
   settings(): Omit<Membership, 'members'>

@@ -9,7 +9,7 @@ import {
   type CollectGarbageOptions,
   type CompleteCopy,
   type Fetched,
-  type FetchedPin,
+  type PinToFetch,
   type FetchOptions,
   type ImportedBlocks,
   type IpfsAddOptions,
@@ -268,7 +268,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
   }
 
   /** Kubo asks all its neighbours, so `holderNodes` only spares the gateways. */
-  async #fetch(pins: readonly FetchedPin[], options: FetchOptions): Promise<readonly Fetched[]> {
+  async #fetch(pins: readonly PinToFetch[], options: FetchOptions): Promise<readonly Fetched[]> {
     const failed = new AbortController()
     const signal = AbortSignal.any([failed.signal, ...(options.signal ? [options.signal] : [])])
     const report = this.#sumProgress(pins, { ...options, signal })
@@ -328,7 +328,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     return await importToKubo(this.#parts, { ...upload, sections }, onPartLease)
   }
 
-  async #findRefusal(pin: FetchedPin, signal: AbortSignal): Promise<NoSpaceError | undefined> {
+  async #findRefusal(pin: PinToFetch, signal: AbortSignal): Promise<NoSpaceError | undefined> {
     const node: DagSpaceComponents = {
       measureUnlessFits: (bytes) => this.#limit.measureUnlessFits(bytes),
       has: (cids) => this.has(cids, { signal }),
@@ -337,7 +337,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     return pin.size && (await checkDagSpace(node, pin.cid, pin.size)).refusal
   }
 
-  async #fetchOne(pin: FetchedPin, options: FetchOptions, signal: AbortSignal): Promise<CompleteCopy> {
+  async #fetchOne(pin: PinToFetch, options: FetchOptions, signal: AbortSignal): Promise<CompleteCopy> {
     const { holderNodes = [], onProgress, onSearch } = options
     const { cid, mode, name, origins = [] } = pin
     const { pins } = this.#parts
@@ -386,7 +386,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
   }
 
   /** Returns a function that takes the progress of one pin, and reports the sum. */
-  #sumProgress(pins: readonly FetchedPin[], options: FetchOptions): (at: number, progress: PinProgress) => void {
+  #sumProgress(pins: readonly PinToFetch[], options: FetchOptions): (at: number, progress: PinProgress) => void {
     const { onProgress, signal } = options
     const latest = new Map<number, PinProgress>()
     const sum = { blocks: 0, bytes: 0 }

@@ -9,7 +9,7 @@ import {
   type ApplyOptions,
   type CompleteCopy,
   type DagStat,
-  type FetchedPin,
+  type PinToFetch,
   type IpfsCopies,
   type IpfsCopy,
   IpfsError,
@@ -99,7 +99,7 @@ export class KuboCopies {
    * @throws {NotArrivedError} when no block comes for `stallMs`.
    * @throws {IpfsError} when Kubo refuses the pin, or a damaged block cannot be repaired.
    */
-  async fetch(pin: FetchedPin, options: KuboPinOptions): Promise<CompleteCopy> {
+  async fetch(pin: PinToFetch, options: KuboPinOptions): Promise<CompleteCopy> {
     const { cid, mode } = pin
     const { onProgress, signal } = options
     const [{ present, verified } = {}] = await this.#find([pin], options)
@@ -241,7 +241,7 @@ export class KuboCopies {
   }
 
   /** Kubo cannot pin a DAG with a block that it cannot read. But a plain pin keeps this block, so it needs a repair. */
-  async #pinOrRepair(pin: FetchedPin, options: KuboPinOptions): Promise<void> {
+  async #pinOrRepair(pin: PinToFetch, options: KuboPinOptions): Promise<void> {
     const { signal } = options
     try {
       await this.#pins.pin(pin, options)

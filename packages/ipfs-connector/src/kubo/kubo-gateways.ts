@@ -1,6 +1,6 @@
 /** Brings verified blocks from the gateways of a pin into a Kubo, which cannot be told to use a gateway. */
 import { type Block, carSection, DagFrontier, RAW } from '@pinset/dag'
-import { type FetchedPin, NotArrivedError, SourceError } from '@pinset/interface'
+import { type PinToFetch, NotArrivedError, SourceError } from '@pinset/interface'
 import { type GatewayAddress, type GatewayClient, parseGateway } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
 
@@ -15,7 +15,7 @@ const SHARD_LIST_MS = 5_000
 export function findGateways({
   origins = [],
   visibility,
-}: Pick<FetchedPin, 'origins' | 'visibility'>): GatewayAddress[] {
+}: Pick<PinToFetch, 'origins' | 'visibility'>): GatewayAddress[] {
   return visibility === 'private' ? [] : origins.flatMap((origin) => parseGateway(origin) ?? [])
 }
 
@@ -23,7 +23,7 @@ export function findGateways({
 export async function readAnywhere(
   { blocks }: KuboCopiesComponents,
   gateways: GatewayClient,
-  pin: Pick<FetchedPin, 'cid' | 'origins' | 'visibility'>,
+  pin: Pick<PinToFetch, 'cid' | 'origins' | 'visibility'>,
   outer: AbortSignal,
 ): Promise<Uint8Array | undefined> {
   const stored = await blocks.read(pin.cid, outer)
@@ -50,7 +50,7 @@ export async function readAnywhere(
 export async function importFromGateways(
   components: KuboCopiesComponents,
   gateways: GatewayClient,
-  pin: FetchedPin,
+  pin: PinToFetch,
   { onProgress, signal }: Pick<KuboPinOptions, 'onProgress'> & { readonly signal: AbortSignal },
 ): Promise<readonly string[]> {
   const { blocks } = components
@@ -125,7 +125,7 @@ export async function importFromGateways(
  */
 async function fetchShardList(
   { blocks, stallMs }: KuboCopiesComponents,
-  { cid }: FetchedPin,
+  { cid }: PinToFetch,
   signal: AbortSignal,
 ): Promise<boolean> {
   for (let leftMs = stallMs; leftMs > 0; leftMs -= SHARD_LIST_MS) {

@@ -13,7 +13,7 @@ import { type Block, createAnchor, dagCbor, findEmptyBlock, IDENTITY, readAnchor
 import {
   type AbortOptions,
   type AppliedBatch,
-  type FetchedPin,
+  type PinToFetch,
   type FetchOptions,
   IpfsError,
   type IpfsPin,
@@ -144,7 +144,7 @@ export class KuboPins {
    * @throws {NotArrivedError} when no block comes for `stallMs`.
    * @throws {IpfsError} when Kubo refuses the pin, or this peer has no cluster yet.
    */
-  async pin(pin: FetchedPin, options: KuboPinOptions): Promise<void> {
+  async pin(pin: PinToFetch, options: KuboPinOptions): Promise<void> {
     const { cid, mode, oldVersion = null } = pin
     const name = this.#nameOf(pin)
     if (mode === 'direct' || oldVersion === null) return await this.#add({ cid, mode, name }, options)

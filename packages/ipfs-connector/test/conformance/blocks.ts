@@ -1,6 +1,6 @@
 /** Small DAGs of random blocks. They are made without Pinset's code. */
 import type { Block } from '@pinset/dag'
-import type { CompleteCopy, FetchedPin, FetchOptions, IpfsConnector, PinMode, WantedPin } from '@pinset/interface'
+import type { CompleteCopy, PinToFetch, FetchOptions, IpfsConnector, PinMode, WantedPin } from '@pinset/interface'
 import { fetchPins } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
@@ -26,7 +26,7 @@ export const pinOf = ({ cid }: Pick<Block, 'cid'>, mode: PinMode = 'recursive'):
 export async function fetchPin(
   ipfs: IpfsConnector,
   cid: CID,
-  options: Partial<FetchedPin> & FetchOptions = {},
+  options: Partial<PinToFetch> & FetchOptions = {},
 ): Promise<CompleteCopy> {
   const [result] = await fetchPins(ipfs, [{ ...pinOf({ cid }), ...options }], options)
   if (result instanceof Error) throw result

@@ -45,7 +45,7 @@ export class Session {
   takeOver: ((peer: string) => boolean) | undefined
   /** Undefined for a download. `upload`: the blocks have no pin yet, so only members are asked. */
   readonly pin: CID | 'upload' | undefined
-  /** See `FetchedPin.shardOf`. */
+  /** See `PinToFetch.shardOf`. */
   readonly shardOf: CID | undefined
   /** The blocks are stored, and only an outsider can prove that they are foreign. */
   skipsMembers = false

@@ -48,14 +48,14 @@ type CopyRow = CompleteCopy & { readonly length: number; readonly provenance: nu
 
 /** A pin that may exist already. Then it moves to this cluster, but stays recursive unless `mayWeaken` is set. */
 export interface PinToAdd extends Pin {
-  /** See `FetchedPin.shardOf`. */
+  /** See `PinToFetch.shardOf`. */
   readonly shardOf?: CID | undefined
   readonly mayWeaken?: boolean | undefined
   readonly needsReport?: boolean | undefined
   readonly keepsIncomplete?: boolean | undefined
   /** Addresses of nodes that are likely to have the content. */
   readonly origins?: readonly string[] | undefined
-  /** See `FetchedPin.size`. */
+  /** See `PinToFetch.size`. */
   readonly size?: ExpectedSize | undefined
 }
 

@@ -9,7 +9,7 @@ import {
   type CompleteCopy,
   type DagStat,
   type Fetched,
-  type FetchedPin,
+  type PinToFetch,
   type FetchOptions,
   type IpfsConnector,
   type IpfsCopy,
@@ -35,7 +35,7 @@ import { BUILT_IN_POLICY } from '../../../ipfs-connector/src/built-in/built-in-c
 interface Fetch {
   readonly finish: () => void
   readonly fail: (error: Error) => void
-  readonly options: FetchOptions & FetchedPin
+  readonly options: FetchOptions & PinToFetch
 }
 
 export class FakeIpfs implements IpfsConnector {
@@ -89,7 +89,7 @@ export class FakeIpfs implements IpfsConnector {
     return { pinned, unpinned, fetched: Promise.resolve(guessed) }
   }
 
-  async fetch(pins: readonly FetchedPin[], options: FetchOptions = {}): Promise<readonly Fetched[]> {
+  async fetch(pins: readonly PinToFetch[], options: FetchOptions = {}): Promise<readonly Fetched[]> {
     this.#check()
     options.signal?.throwIfAborted()
     const results = await Promise.all(
@@ -232,7 +232,7 @@ export class FakeIpfs implements IpfsConnector {
     throw new Error('not part of this fake')
   }
 
-  async #fetch(pin: FetchedPin, options: FetchOptions): Promise<CompleteCopy> {
+  async #fetch(pin: PinToFetch, options: FetchOptions): Promise<CompleteCopy> {
     const key = pin.cid.toString()
     this.calls.push(`pin ${key}`)
     if (this.failing.delete(key)) throw new IpfsError('it did not work this time')

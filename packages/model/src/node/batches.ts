@@ -1,5 +1,5 @@
 /** Shorthands for `IpfsCopies.apply` with one kind of change. */
-import type { AppliedBatch, ApplyOptions, FetchedPin, IpfsCopies, StoredPin } from '@pinset/interface'
+import type { AppliedBatch, ApplyOptions, PinToFetch, IpfsCopies, PinWithoutFetch } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 type Node = Pick<IpfsCopies, 'apply'>
@@ -7,7 +7,7 @@ type Node = Pick<IpfsCopies, 'apply'>
 /** See `NodeBatch.pins`. */
 export async function pinStored(
   node: Node,
-  pins: readonly StoredPin[],
+  pins: readonly PinWithoutFetch[],
   options?: ApplyOptions,
 ): Promise<AppliedBatch['pinned']> {
   return (await node.apply({ pins }, options)).pinned
@@ -25,7 +25,7 @@ export async function unpinAll(
 /** See `NodeBatch.fetches`. Waits for the downloads. */
 export async function fetchPins(
   node: Node,
-  fetches: readonly FetchedPin[],
+  fetches: readonly PinToFetch[],
   options?: ApplyOptions,
 ): AppliedBatch['fetched'] {
   const { fetched } = await node.apply({ fetches }, options)

@@ -11,7 +11,7 @@ import {
 import { withFactors } from '../pin.ts'
 
 /** Options that may become settings. */
-export type SettingsChange = { readonly [Key in keyof NameSettings]?: NameSettings[Key] | undefined }
+export type NameSettingsChange = { readonly [Key in keyof NameSettings]?: NameSettings[Key] | undefined }
 
 const FIELDS = ['visibility', 'keep', 'source', 'replicationFactorMin', 'replicationFactorMax', 'renamedFrom'] as const
 
@@ -32,7 +32,7 @@ export function haveSameSettings(a: NameSettings = NO_SETTINGS, b: NameSettings 
 }
 
 /** The settings with the given values. Undefined: nothing is chosen, so the name needs no row. */
-export function withSettings(settings: NameSettings | undefined, given: SettingsChange): NameSettings | undefined {
+export function withSettings(settings: NameSettings | undefined, given: NameSettingsChange): NameSettings | undefined {
   const present = settings ?? NO_SETTINGS
   const { visibility = present.visibility, keep = present.keep, source = present.source } = given
   const next = { visibility, keep, source, ...withFactors(present, given) }

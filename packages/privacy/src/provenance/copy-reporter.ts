@@ -12,7 +12,7 @@ import {
   type Pin,
   PIN_MANY_LIMITS,
   type PinRecord,
-  type PinUpdate,
+  type PinAmendment,
   type Startable,
 } from '@pinset/interface'
 import { measurePins } from '@pinset/members'
@@ -43,7 +43,7 @@ export interface ReportedCopy {
 }
 
 /** `unproven`: outsiders know the root, and may have all blocks. Undefined: a silent member may know more. */
-type Verdict = PinUpdate['provenance'] | 'unproven'
+type Verdict = PinAmendment['provenance'] | 'unproven'
 
 /** Bytes of a report in the log, besides those of the CID. */
 const UPDATE_BYTES = 20
@@ -105,7 +105,7 @@ export class CopyReporter implements Startable {
     if (proofs.length > 0) await waitBriefly(raceSignal(Promise.all(proofs), signal), PROOF_WAIT_MS)
 
     return records.map((record, at) => {
-      const { cid, bytes = record.pin.bytes, provenance } = reports[at] as PinUpdate
+      const { cid, bytes = record.pin.bytes, provenance } = reports[at] as PinAmendment
       const isSettled = provenance !== undefined || !this.mayPublish(record)
       return isSettled && bytes !== undefined && !refused.has(cidKey(cid))
     })
@@ -211,7 +211,7 @@ export class CopyReporter implements Startable {
   }
 
   /** @returns the `cidKey` of each pin whose report the log has refused. */
-  async #write(reports: readonly PinUpdate[], signal: AbortSignal): Promise<ReadonlySet<string>> {
+  async #write(reports: readonly PinAmendment[], signal: AbortSignal): Promise<ReadonlySet<string>> {
     const news = reports.filter(({ bytes, provenance }) => bytes !== undefined || provenance !== undefined)
     const refused = new Set<string>()
 
@@ -223,7 +223,7 @@ export class CopyReporter implements Startable {
   }
 }
 
-function toReport({ cid, mode }: Pin, provenance: PinUpdate['provenance'], bytes?: number): PinUpdate {
+function toReport({ cid, mode }: Pin, provenance: PinAmendment['provenance'], bytes?: number): PinAmendment {
   return { cid, bytes, provenance, ifMode: mode }
 }
 
@@ -240,8 +240,8 @@ function listCids(records: readonly PinRecord[]): readonly CID[] {
   return records.map(({ pin }) => pin.cid)
 }
 
-function* splitIntoEntries(reports: readonly PinUpdate[]): Generator<readonly PinUpdate[]> {
-  const part: PinUpdate[] = []
+function* splitIntoEntries(reports: readonly PinAmendment[]): Generator<readonly PinAmendment[]> {
+  const part: PinAmendment[] = []
   let partBytes = 0
   for (const report of reports) {
     const bytes = report.cid.bytes.length + UPDATE_BYTES

@@ -27,7 +27,7 @@ export const change = field.oneof({
   'change-member': z.object({ peerId, vote: vote.nullable(), mayBeAway: z.boolean().nullable() }),
   /** The name, the site, the addresses or the version of a member has changed. */
   'update-peer': ['newcomer', newcomer],
-  // `SettingsChange` describes these.
+  // `SharedSettingsChange` describes these.
   'new-secret': ['secret', secret],
   'rm-old-secret': field.empty,
   'add-invitation': ['invitation', invitation],

@@ -1,5 +1,5 @@
 /** Computes the next settings of a cluster: its invitations and secrets. */
-import { INVITATION_LIMITS, type Membership, type SettingsChange, type StoredInvitation } from '@pinset/interface'
+import { INVITATION_LIMITS, type Membership, type SharedSettingsChange, type StoredInvitation } from '@pinset/interface'
 
 import { bytesEqual } from '../codec/fields.ts'
 import { addInvitation, removeInvitation } from './invitations.ts'
@@ -11,7 +11,7 @@ type SettingsDecision =
   | MembershipRefusal
 
 /** @param passedMs - this time has certainly passed, in Unix milliseconds. */
-export function nextSettings(current: Membership, change: SettingsChange, passedMs: number): SettingsDecision {
+export function nextSettings(current: Membership, change: SharedSettingsChange, passedMs: number): SettingsDecision {
   switch (change.kind) {
     case 'add-invitation':
       return invite(current, change.invitation, passedMs)

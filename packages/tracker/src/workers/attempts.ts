@@ -5,7 +5,7 @@
 import {
   type CompleteCopy,
   type ExpectedSize,
-  type FetchedPin,
+  type PinToFetch,
   NoSpaceError,
   NotArrivedError,
   type PinProgress,
@@ -319,7 +319,7 @@ export class Attempts {
   }
 
   /** A report may have come after the job was read, but too early for `restartAsPrivate`. */
-  async #readVisibility(cid: CID, signal: AbortSignal): Promise<FetchedPin['visibility']> {
+  async #readVisibility(cid: CID, signal: AbortSignal): Promise<PinToFetch['visibility']> {
     const [record] = (await this.#context.consensus.find([cid], { signal })).records
     return record?.pin.visibility
   }
@@ -328,8 +328,8 @@ export class Attempts {
     if (row.originsId !== 0 && memberNodeOf(row) === undefined) this.#deliveredMs.set(row.originsId, performance.now())
   }
 
-  /** See `FetchedPin.shardOf`. A shard that another member has whole needs no origin, like any other pin. */
-  async #findShardOf({ pin, record, row }: Job, signal: AbortSignal): Promise<FetchedPin['shardOf']> {
+  /** See `PinToFetch.shardOf`. A shard that another member has whole needs no origin, like any other pin. */
+  async #findShardOf({ pin, record, row }: Job, signal: AbortSignal): Promise<PinToFetch['shardOf']> {
     const { consensus, jobs, rpc } = this.#context
     const roots = awaitsProvenance(pin) ? rootsOfShard(record) : listPublicRoots(record)
     const root = roots.find((each) => !each.equals(pin.cid))

@@ -1,5 +1,5 @@
 /** Writes of several owners. They share a few names and CIDs, and often refer to requests that exist. */
-import type { Consensus, PinLog, PinRequest, PinUpdate, StoredRequest } from '@pinset/interface'
+import type { Consensus, PinLog, PinRequest, PinAmendment, StoredRequest } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 import type { Random } from '../random.ts'
@@ -114,7 +114,7 @@ function drawRequest(world: PinsetWorld, random: Random, cid: CID): PinRequest {
 }
 
 /** As many members as the pin has allocated peers now. */
-function drawAllocations(world: PinsetWorld, random: Random, cid: CID): PinUpdate {
+function drawAllocations(world: PinsetWorld, random: Random, cid: CID): PinAmendment {
   const { members } = membersOf(world.checker.history.membership())
   const { length } = world.pinset.versionAt(cid).peers
   const first = random.int(members.length)

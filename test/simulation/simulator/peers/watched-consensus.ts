@@ -3,7 +3,7 @@
  * and no others do.
  */
 import { PinsetConsensus } from '@pinset/consensus/internal'
-import type { Consensus, PinManyOptions, PinUpdate, UnpinWriteOptions, WriteOptions } from '@pinset/interface'
+import type { Consensus, PinManyOptions, PinAmendment, UnpinWriteOptions, WriteOptions } from '@pinset/interface'
 import type { Term } from '@pinset/raft'
 import type { CID } from 'multiformats/cid'
 
@@ -32,7 +32,7 @@ export class WatchedConsensus extends PinsetConsensus {
   }
 
   override logUpdates(
-    updates: readonly PinUpdate[],
+    updates: readonly PinAmendment[],
     options: PinManyOptions = {},
   ): ReturnType<Consensus['logUpdates']> {
     for (const { cid } of updates) {

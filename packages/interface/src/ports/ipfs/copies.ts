@@ -32,13 +32,13 @@ export interface PinToMake extends PinToCheck {
 }
 
 /** A pin for content that the node may store already. See `NodeBatch.pins`. */
-export interface StoredPin extends PinToMake {
+export interface PinWithoutFetch extends PinToMake {
   /** Also pin an incomplete copy, if the node can. It may have the only undamaged copy of some blocks. */
   readonly keepsIncomplete?: boolean | undefined
 }
 
 /** A pin of `NodeBatch.fetches`. */
-export interface FetchedPin extends PinToMake, Pick<Pin, 'visibility'> {
+export interface PinToFetch extends PinToMake, Pick<Pin, 'visibility'> {
   /**
    * Addresses of IPFS nodes and gateways that are likely to have the content. No gateway is asked for a private pin.
    */
@@ -96,14 +96,14 @@ export interface NodeBatch {
   /** Only for a node with `IpfsAccess`. */
   readonly access?: AccessChanges | undefined
   /** Pins the content that the node stores completely, within its storage limit. Fetches nothing. */
-  readonly pins?: readonly StoredPin[] | undefined
+  readonly pins?: readonly PinWithoutFetch[] | undefined
   /** Removes the pins that this cluster has made or adopted. */
   readonly unpins?: readonly CID[] | undefined
   /**
    * Fetches missing and damaged blocks, verifies them, and pins. Pass either one pin of any size, or many small pins of
    * a few megabytes. A pin fails with `NotArrivedError` when no block has come for two minutes.
    */
-  readonly fetches?: readonly FetchedPin[] | undefined
+  readonly fetches?: readonly PinToFetch[] | undefined
 }
 
 /** The options of `IpfsCopies.apply`. The signal also ends the downloads. */
