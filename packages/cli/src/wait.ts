@@ -68,7 +68,7 @@ interface WaitProgress extends Arrived {
 }
 
 /** Columns for the name or CID of the pin. */
-const MOST_LABEL = 24
+const MAX_LABEL_COLUMNS = 24
 /** Without a terminal, each report is a line. So only the first polls are all reported. */
 const REPORTED_POLLS = 3
 const QUIET_MS = 5000
@@ -151,7 +151,7 @@ export async function waitForStatus(
       // A healthy peer may miss the short time limit, and must not be shown as silent.
       const isUncertain = isHurried && info.peers.some(({ status }) => status === 'cluster_error')
       if (!isUncertain && (context.progress.isShown || waitedMs >= nextLineMs)) {
-        report(progressLine(context.progress.isShown ? cut(label, MOST_LABEL) : label, info, progress))
+        report(progressLine(context.progress.isShown ? cut(label, MAX_LABEL_COLUMNS) : label, info, progress))
         if (polls >= REPORTED_POLLS) nextLineMs = waitedMs + SLOWEST_POLL_MS
       }
       await sleep(pauseAfter(waitedMs), undefined, { signal })

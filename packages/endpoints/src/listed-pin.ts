@@ -114,25 +114,26 @@ function fieldsOf(options: PinOptions): PinFields {
 }
 
 /** Consecutive lines mostly differ only in these fields. The last two are ignored. */
-const OWN_FIELDS = new Set(['cid', 'name', 'timestamp', 'allocations', 'bytes'])
+const PER_LINE_FIELDS = new Set(['cid', 'name', 'timestamp', 'allocations', 'bytes'])
 
 /** Like `requestFromJson`, but does not check options again that an earlier line had too. */
 function jsonReader(defaults: PinFields): (given: PinFields) => PinRequest | null {
-  let model: { readonly given: PinFields; readonly request: PinRequest } | undefined
+  let lastChecked: { readonly given: PinFields; readonly request: PinRequest } | undefined
   return (given) => {
-    const similar = model !== undefined && haveSameFields(given, model.given) ? model.request : undefined
-    const known = similar && attempt(() => withOwnFields(similar, given))
+    const similar =
+      lastChecked !== undefined && haveSameFields(given, lastChecked.given) ? lastChecked.request : undefined
+    const known = similar && attempt(() => withPerLineFields(similar, given))
     if (known !== undefined) return known
 
     const request = requestFromJson(given, defaults)
-    if (request !== null) model = { given, request: { ...request } }
+    if (request !== null) lastChecked = { given, request: { ...request } }
     return request
   }
 }
 
 function haveSameFields(a: PinFields, b: PinFields): boolean {
   for (const name in a) {
-    if (a[name] !== b[name] && !OWN_FIELDS.has(name)) return false
+    if (a[name] !== b[name] && !PER_LINE_FIELDS.has(name)) return false
   }
   return Object.keys(b).every((name) => name in a)
 }
@@ -142,7 +143,7 @@ function haveSameFields(a: PinFields, b: PinFields): boolean {
  *
  * @throws {Error} when the CID or the time is malformed.
  */
-function withOwnFields(similar: PinRequest, { cid, name, timestamp }: PinFields): PinRequest | undefined {
+function withPerLineFields(similar: PinRequest, { cid, name, timestamp }: PinFields): PinRequest | undefined {
   if (typeof cid !== 'string' || typeof name !== 'string' || typeof timestamp !== 'string') return undefined
   return { ...similar, cid: cidFromText(cid), name, createdMs: timeFromText(timestamp) ?? 0 }
 }

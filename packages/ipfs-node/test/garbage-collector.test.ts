@@ -5,8 +5,8 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { GarbageCollector } from '../src/pins/garbage-collector.ts'
 
-const LOOK_MS = 60_000
-const LEASE_MS = 200 * LOOK_MS
+const CHECK_INTERVAL_MS = 60_000
+const LEASE_MS = 200 * CHECK_INTERVAL_MS
 const GARBAGE = {} as MultihashDigest
 
 describe('the garbage collector', () => {
@@ -74,15 +74,15 @@ describe('the garbage collector', () => {
 
   it('runs when the disk is almost full, if pins or blocks have changed', async () => {
     isAlmostFull = true
-    await vi.advanceTimersByTimeAsync(10 * LOOK_MS)
+    await vi.advanceTimersByTimeAsync(10 * CHECK_INTERVAL_MS)
     expect(collections, 'runs after a start, because there may be old garbage').toBe(1)
-    await vi.advanceTimersByTimeAsync(50 * LOOK_MS)
+    await vi.advanceTimersByTimeAsync(50 * CHECK_INTERVAL_MS)
     expect(collections).toBe(1)
     collector.pinRemoved()
-    await vi.advanceTimersByTimeAsync(10 * LOOK_MS)
+    await vi.advanceTimersByTimeAsync(10 * CHECK_INTERVAL_MS)
     expect(collections).toBe(2)
     collector.blockAdded()
-    await vi.advanceTimersByTimeAsync(10 * LOOK_MS)
+    await vi.advanceTimersByTimeAsync(10 * CHECK_INTERVAL_MS)
     expect(collections).toBe(3)
   })
 
@@ -137,7 +137,7 @@ describe('the garbage collector', () => {
       const writing = collector.freeUpSpace(Infinity)
       await vi.advanceTimersByTimeAsync(30_000)
       expect([await writing, await collector.freeUpSpace(Infinity)]).toEqual([false, false])
-      await vi.advanceTimersByTimeAsync(100 * LOOK_MS)
+      await vi.advanceTimersByTimeAsync(100 * CHECK_INTERVAL_MS)
       expect(collections).toBe(0)
       await collector.next(signal)
       await collector.permit({ signal })

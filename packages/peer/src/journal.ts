@@ -57,12 +57,12 @@ export function journalLeaders(consensus: Observed, self: PeerId, logger: Logger
  * then.
  */
 export function journalRemoval({ events }: Pick<Consensus, 'events'>, logger: Logger): void {
-  let told: string | undefined
+  let loggedText: string | undefined
   events.on('status:change', (status) => {
     const isOut = status.relation === 'removed' || status.isLeftBehind
     const text = isOut ? (absenceText(status, advise) ?? undefined) : undefined
-    if (text !== undefined && text !== told) logger.warn(text)
-    told = text
+    if (text !== undefined && text !== loggedText) logger.warn(text)
+    loggedText = text
   })
 }
 

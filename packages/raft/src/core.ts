@@ -234,12 +234,12 @@ function softChanged(core: Core): boolean {
 }
 
 function membershipChanged(core: Core): boolean {
-  const { emittedMembership: told, log } = core
+  const { emittedMembership: emitted, log } = core
   const { current } = log.memberships
-  if (told === null || current === null) return told !== current
+  if (emitted === null || current === null) return emitted !== current
 
   // A different membership may have the same index. And a snapshot may bring the same membership again.
-  return told.index !== current.index || (told !== current && !isSame(told.data, current.data))
+  return emitted.index !== current.index || (emitted !== current && !isSame(emitted.data, current.data))
 }
 
 function isSame(one: Uint8Array, other: Uint8Array): boolean {
@@ -345,7 +345,7 @@ function tickLeader(core: Core, leader: LeaderState): void {
   leader.heartbeatElapsedTicks = 0
 
   // Messages get lost, so each heartbeat also repeats the request to take over.
-  if (leader.transfer !== null) leader.transfer.told = false
+  if (leader.transfer !== null) leader.transfer.hasAskedToCampaign = false
   broadcastHeartbeat(core, leader)
   if (core.isStateLost) passLeadershipOn(core, leader)
   leader.dirty = true

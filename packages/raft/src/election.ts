@@ -26,7 +26,7 @@ import { askSuccessor } from './transfer.ts'
 import type { NodeId, RequestVote, RequestVoteResponse, TimeoutNow } from './types.ts'
 
 /** A term gets at most this many times the usual time to elect a leader. */
-const MAX_BACKOFF = 8
+const MAX_BACKOFF_FACTOR = 8
 
 /**
  * Whether this node leads, or has heard from the leader within an election timeout. Then it ignores vote requests
@@ -179,7 +179,7 @@ export function tickElection(core: Core, isPassive: boolean): void {
  */
 function isBackingOff({ electionWait, termsWithoutLeader }: Core, timeoutTicks: number): boolean {
   if (termsWithoutLeader < 2) return false
-  return electionWait.ticks < timeoutTicks * Math.min(2 ** (termsWithoutLeader - 1), MAX_BACKOFF)
+  return electionWait.ticks < timeoutTicks * Math.min(2 ** (termsWithoutLeader - 1), MAX_BACKOFF_FACTOR)
 }
 
 /**

@@ -25,13 +25,13 @@ export type Health =
   | 'silent'
 
 /** After this many election timeouts, a node is behind, and a write is overdue. */
-export const BEHIND_AFTER = 3
+export const BEHIND_AFTER_ELECTION_TIMEOUTS = 3
 /** After this many election timeouts without an advance, a node no longer counts for a quorum. */
-export const STALLED_AFTER = 10
+export const STALLED_AFTER_ELECTION_TIMEOUTS = 10
 /** For this many election timeouts, the log waits for a node that stopped responding during a snapshot. */
-const RESUME_WITHIN = 60
+const RESUME_WITHIN_ELECTION_TIMEOUTS = 60
 /** An election costs about three writes in a row. So a smaller difference between two disks is not worth one. */
-const MUCH_SLOWER = 4
+const MUCH_SLOWER_FACTOR = 4
 /** What a slow but usual uplink sends in an election timeout: about 1 Mbit/s at a timeout of a second. */
 const SLOW_LINE_BYTES = 100_000
 /** A commit that takes this many election timeouts is too slow, whatever its size. */
@@ -68,7 +68,8 @@ export function healthOf(core: Core, progress: Progress): Health {
   if (!isHeard(core, progress)) return 'silent'
   if (progress.flow.kind === 'snapshot') return 'behind'
   if (isStalled(core, progress.wait)) return 'stalled'
-  if (core.now - (progress.upToDateTick ?? progress.sinceTick) >= allowedTicks(core, BEHIND_AFTER)) return 'behind'
+  if (core.now - (progress.upToDateTick ?? progress.sinceTick) >= allowedTicks(core, BEHIND_AFTER_ELECTION_TIMEOUTS))
+    return 'behind'
 
   const isRoundShort = core.now - progress.round.tick < allowedTicks(core, 1)
   return isRoundShort && progress.upToDateTick !== undefined ? 'caught-up' : 'unknown'
@@ -97,7 +98,8 @@ export function hasWorkingState(core: Core): boolean {
 
 /** The work of this node that takes too long. */
 export function findOverdue(core: Core): 'write' | 'apply' | null {
-  if (core.writeWait.ticks >= Math.min(allowedTicks(core, BEHIND_AFTER), stalledTicks(core))) return 'write'
+  if (core.writeWait.ticks >= Math.min(allowedTicks(core, BEHIND_AFTER_ELECTION_TIMEOUTS), stalledTicks(core)))
+    return 'write'
   return isStalled(core, core.applyWait) ? 'apply' : null
 }
 
@@ -126,7 +128,7 @@ export function isBottleneck(core: Core, leader: LeaderState): boolean {
     // A leader whose disk or state hangs cannot send a snapshot. So the voter that needs one waits for this leader too.
     if (progress.flow.kind === 'snapshot') return isStalled(core, wait)
     if (progress.flow.kind === 'probe') return false
-    return MUCH_SLOWER * Math.max(progress.wait.ticks, progress.wait.usualTicks) <= ticks
+    return MUCH_SLOWER_FACTOR * Math.max(progress.wait.ticks, progress.wait.usualTicks) <= ticks
   })
 }
 
@@ -137,7 +139,7 @@ export function isBottleneck(core: Core, leader: LeaderState): boolean {
  */
 export function hasSlowConnections(core: Core, leader: LeaderState): boolean {
   const { tick, bytes } = leader.commitRound
-  const timeouts = Math.min(MAX_COMMIT_TIMEOUTS, STALLED_AFTER + bytes / SLOW_LINE_BYTES)
+  const timeouts = Math.min(MAX_COMMIT_TIMEOUTS, STALLED_AFTER_ELECTION_TIMEOUTS + bytes / SLOW_LINE_BYTES)
   if (core.now - tick < allowedTicks(core, timeouts)) return false
 
   return hasQuorum(votersOf(core), (id) => {
@@ -159,14 +161,14 @@ export function neededAfter(core: Core, leader: LeaderState): Index {
 
 function mayResumeSnapshot(core: Core, progress: Progress): boolean {
   if (progress.snapshotIndex <= progress.matchIndex || isStalled(core, progress.wait)) return false
-  return core.now - progress.heardTick < RESUME_WITHIN * core.settings.electionTicks
+  return core.now - progress.heardTick < RESUME_WITHIN_ELECTION_TIMEOUTS * core.settings.electionTicks
 }
 
 /** This many election timeouts, and more if the disk of this node is slow. */
 function allowedTicks(core: Core, timeouts: number): number {
-  return timeouts * core.settings.electionTicks + MUCH_SLOWER * core.writeWait.usualTicks
+  return timeouts * core.settings.electionTicks + MUCH_SLOWER_FACTOR * core.writeWait.usualTicks
 }
 
 function stalledTicks(core: Core): number {
-  return STALLED_AFTER * core.settings.electionTicks
+  return STALLED_AFTER_ELECTION_TIMEOUTS * core.settings.electionTicks
 }

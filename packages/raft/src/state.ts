@@ -43,7 +43,7 @@ export interface Transfer {
   readonly context: number
   ticksLeft: number
   /** Since the last heartbeat, the leader has told this node to campaign. */
-  told: boolean
+  hasAskedToCampaign: boolean
 }
 
 export interface LeaderState {

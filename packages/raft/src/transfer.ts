@@ -22,22 +22,22 @@ export function handleTransfer(core: Core, to: NodeId | null, context: number): 
     return
   }
 
-  leader.transfer = { to: target, context, ticksLeft: core.settings.electionTicks, told: false }
+  leader.transfer = { to: target, context, ticksLeft: core.settings.electionTicks, hasAskedToCampaign: false }
   leader.dirty = true
 }
 
 /**
- * Tells the other voter to campaign, once it has all entries (P24). Each heartbeat clears `told`, so the request is
- * repeated.
+ * Tells the other voter to campaign, once it has all entries (P24). Each heartbeat clears `hasAskedToCampaign`, so the
+ * request is repeated.
  */
 export function advanceTransfer(core: Core, leader: LeaderState): void {
   const { transfer } = leader
-  if (transfer === null || transfer.told) return
+  if (transfer === null || transfer.hasAskedToCampaign) return
 
   const { lastId } = core.log
   if (leader.progress.get(transfer.to)?.matchIndex !== lastId.index) return
 
-  transfer.told = true
+  transfer.hasAskedToCampaign = true
   core.outbox.send({ kind: 'timeoutNow', from: core.id, to: transfer.to, term: core.term, last: lastId })
 }
 

@@ -30,11 +30,11 @@ import {
   type InstallSnapshot,
   type Message,
   type NodeId,
-  BEHIND_AFTER,
+  BEHIND_AFTER_ELECTION_TIMEOUTS,
   type Raft,
   type RaftStatus,
   type SoftState,
-  STALLED_AFTER,
+  STALLED_AFTER_ELECTION_TIMEOUTS,
 } from '@pinset/raft'
 import { Conditions } from '@pinset/resources'
 
@@ -220,8 +220,8 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
       input,
       onFailure: ({ message }) => this.progress.report('snapshot-failed', message),
       onStall: (isStalled) => this.progress.report('snapshot-failed', isStalled ? 'a write does not end' : undefined),
-      stallMs: STALLED_AFTER * this.timing.electionTimeoutMs,
-      patienceMs: BEHIND_AFTER * this.timing.electionTimeoutMs,
+      stallMs: STALLED_AFTER_ELECTION_TIMEOUTS * this.timing.electionTimeoutMs,
+      patienceMs: BEHIND_AFTER_ELECTION_TIMEOUTS * this.timing.electionTimeoutMs,
       offer: this.driver.offer.bind(this.driver),
       resumeMs,
     })
@@ -246,7 +246,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
       { ...this.limits, maxBusyMs: this.timing.heartbeatMs / 10, baseIndex: boot.base.index },
     )
 
-    this.#startByMs = clock.nowMs() + BEHIND_AFTER * this.timing.electionTimeoutMs
+    this.#startByMs = clock.nowMs() + BEHIND_AFTER_ELECTION_TIMEOUTS * this.timing.electionTimeoutMs
     components.raftTransport.setHandler({
       onMessage: (message: Message) => {
         // A peer whose disk hangs at its start cannot report that. So it must not seem to work.

@@ -166,7 +166,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
 
     // These parts find out who the members are, and whether they agree.
     this.#joiner = new Joiner(runtime, rpc, self, (record) => this.#bound(record))
-    this.#members = new ClusterMembers(runtime, this.#joiner, components, (index) => this.#membersTold(index))
+    this.#members = new ClusterMembers(runtime, this.#joiner, components, (index) => this.#onMembersReported(index))
     this.#comparison = new StateComparison(runtime, clocks, components)
 
     this.#leaderTasks = new LeaderTasks(components.clock, logger, runtime.timing.electionTimeoutMs)
@@ -611,7 +611,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     this.#members.updateConnections()
   }
 
-  #membersTold(index: number): void {
+  #onMembersReported(index: number): void {
     if (this.#runtime.peerset.relation === 'removed') this.#requests.removed(index)
     this.#runtime.conditions.check()
     this.#members.updateConnections()

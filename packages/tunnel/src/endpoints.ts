@@ -23,10 +23,10 @@ export function endpointOf(address: MultiaddrText): Endpoint | null {
  * @param apiHost - the host at which the peer reaches the node's RPC API.
  */
 export function nodeEndpoints(addresses: readonly MultiaddrText[], apiHost: string): readonly Endpoint[] {
-  const told = addresses.flatMap((address) => endpointOf(address) ?? [])
-  const local = told.filter(({ host }) => isLoopback(host))
-  const others = told.filter(({ host }) => !isLoopback(host))
-  const besideApi = told.map(({ port }): Endpoint => ({ host: apiHost, port, family: 0 }))
+  const announced = addresses.flatMap((address) => endpointOf(address) ?? [])
+  const local = announced.filter(({ host }) => isLoopback(host))
+  const others = announced.filter(({ host }) => !isLoopback(host))
+  const besideApi = announced.map(({ port }): Endpoint => ({ host: apiHost, port, family: 0 }))
 
   // A Kubo that filters loopback connections does not tell a loopback address.
   const all = isLoopback(apiHost) ? [...local, ...others, ...besideApi] : [...besideApi, ...others]

@@ -116,8 +116,8 @@ export const consensusMembershipMutants: readonly Mutant[] = [
   {
     id: 'c-told-member-is-not-let-in',
     file: `${replica}/driver/peerset.ts`,
-    find: 'this.#told !== null && this.#told.index > this.#committedIndex',
-    replace: 'this.#told?.appliedTerm === 0 && this.#told.index > this.#committedIndex',
+    find: 'this.#reported !== null && this.#reported.index > this.#committedIndex',
+    replace: 'this.#reported?.appliedTerm === 0 && this.#reported.index > this.#committedIndex',
     harm: 'A member that was away refuses connections from a new leader, which needs its vote.',
   },
   {
@@ -132,7 +132,8 @@ export const consensusMembershipMutants: readonly Mutant[] = [
     id: 'c-change-that-was-lost-holds-for-ever',
     file: `${replica}/driver/peerset.ts`,
     find: 'return appliedIndex >= this.newest.index || appliedTerm > this.#lastTerm()',
-    replace: 'return (this.#told?.index ?? appliedIndex) >= this.newest.index && appliedTerm + this.#lastTerm() >= 0',
+    replace:
+      'return (this.#reported?.index ?? appliedIndex) >= this.newest.index && appliedTerm + this.#lastTerm() >= 0',
     harm: 'A peer believes for ever that it is a member, because of a change that only its own log contains.',
   },
   {

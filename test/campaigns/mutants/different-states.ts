@@ -171,8 +171,8 @@ export const differentStateMutants: readonly Mutant[] = [
   {
     id: 'c-states-half-is-a-majority',
     file: verdict,
-    find: '> told.size / 2',
-    replace: '>= told.size / 2',
+    find: '> ofVoters.size / 2',
+    replace: '>= ofVoters.size / 2',
     harm: 'One of two voters gives up its state, which may be the right one.',
     test: verdictTest,
   },

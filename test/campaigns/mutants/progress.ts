@@ -91,7 +91,7 @@ export const progressMutants: readonly Mutant[] = [
   {
     id: 'progress-leader-hands-over-to-equal-disks',
     file: `${raft}/health.ts`,
-    find: 'MUCH_SLOWER * Math.max(',
+    find: 'MUCH_SLOWER_FACTOR * Math.max(',
     replace: '0 * Math.max(',
     harm: 'Slow disks on all voters cause one election after the other.',
     test: health,
@@ -155,8 +155,8 @@ export const progressMutants: readonly Mutant[] = [
   {
     id: 'progress-short-silence-clears-the-record',
     file: `${replica}/driver/member-progress.ts`,
-    find: 'const AWAY_AFTER = 3',
-    replace: 'const AWAY_AFTER = 1',
+    find: 'const AWAY_AFTER_ELECTION_TIMEOUTS = 3',
+    replace: 'const AWAY_AFTER_ELECTION_TIMEOUTS = 1',
     harm: 'A voter that hears nobody counts as working after each of its pre-votes, and keeps its vote.',
     test: { file: 'test/simulation/simulator/lasting/simulate.full.test.ts', name: 'a voter hears nobody' },
   },
@@ -211,7 +211,7 @@ export const progressMutants: readonly Mutant[] = [
   {
     id: 'progress-broken-snapshot-holds-the-log-for-ever',
     file: `${raft}/health.ts`,
-    find: 'RESUME_WITHIN * core',
+    find: 'RESUME_WITHIN_ELECTION_TIMEOUTS * core',
     replace: 'Infinity * core',
     harm: 'A member that is gone keeps the log large.',
     test: health,

@@ -39,7 +39,7 @@ const LOCAL_SITE = /^(b[a-z2-7]+)\.ipfs\.localhost(?::\d+)?$/u
 /** DNS limits each part of a host name. */
 export const MAX_LABEL_CHARACTERS = 63
 /** By default, nginx refuses a response with more than 4 kB of headers. */
-const MAX_URI_PATH = 1024
+const MAX_URI_PATH_LENGTH = 1024
 const TOO_LONG = `CID incompatible with DNS label length limit of ${MAX_LABEL_CHARACTERS}; use a gateway without subdomains`
 
 /**
@@ -155,7 +155,7 @@ export function uriHeader({ cid, name, names, url }: Target): ResponseHeaders {
   const root = url.startsWith('/ipns/') ? `ipns://${name}` : `ipfs://${cid.toV1().toString()}`
   const escape = (character: string): string => `%${character.charCodeAt(0).toString(16).toUpperCase()}`
   const path = names.map((each) => `/${encodeURIComponent(each).replaceAll(/[!'()*]/gu, escape)}`).join('')
-  return path.length > MAX_URI_PATH ? {} : { 'ipfs-uri': `${root}${path}${url.endsWith('/') ? '/' : ''}` }
+  return path.length > MAX_URI_PATH_LENGTH ? {} : { 'ipfs-uri': `${root}${path}${url.endsWith('/') ? '/' : ''}` }
 }
 
 /** Browsers send `ipfs://` addresses to their protocol handler in the option `uri`. */

@@ -12,7 +12,7 @@ import { getHeapStatistics } from 'node:v8'
 
 const MAX_HEAP_BYTES = Math.min(getHeapStatistics().heap_size_limit / 2, 1 << 30)
 /** Every request may read this many bytes of blocks with links, so ordinary websites work while memory is short. */
-const FREE_LINK_BYTES = 32 << 10
+const ALWAYS_ALLOWED_LINK_BYTES = 32 << 10
 /** Such a block is quick to decode. */
 const SMALL_BLOCK_BYTES = 8 << 10
 /** A path can have thousands of small blocks. If all are cached, nothing else lets the event loop run. */
@@ -36,7 +36,7 @@ export function withLoadLimit(getBlock: GetBlock, maxHeapBytes = MAX_HEAP_BYTES)
     if (isLeaf(cid, block)) return block
 
     linkBytes += block.byteLength
-    if (linkBytes > FREE_LINK_BYTES && getHeapStatistics().used_heap_size > maxHeapBytes) {
+    if (linkBytes > ALWAYS_ALLOWED_LINK_BYTES && getHeapStatistics().used_heap_size > maxHeapBytes) {
       throw new OverloadedError('this peer is short of memory; repeat the request later')
     }
     return block

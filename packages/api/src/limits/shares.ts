@@ -17,7 +17,7 @@ export const LOCAL_ADMINISTRATOR: Caller = ['local: administrator']
 export const LOCAL_PROGRAMS: Caller = ['local: programs without a token']
 
 /** Each of the two local callers may use all free slots, and has its own reserve: this part of the limit. */
-const RESERVE = 1 / 8
+const RESERVE_SHARE = 1 / 8
 
 export class Shares {
   readonly #max: number
@@ -34,7 +34,7 @@ export class Shares {
     const used = sumBy(caller, (name) => this.#usedByCaller.get(name) ?? 0)
 
     const isLocal = caller === LOCAL_ADMINISTRATOR || caller === LOCAL_PROGRAMS
-    return isLocal ? free > 0 || used < this.#max * RESERVE : used < free
+    return isLocal ? free > 0 || used < this.#max * RESERVE_SHARE : used < free
   }
 
   /** Call this only if `allows(caller)`, and call `release` once afterwards. */

@@ -52,7 +52,7 @@ const DEFAULT_STATUS: readonly RequestStatus[] = ['pinned']
 /** A page is longer than its limit if all its requests have the same time, but not longer than this. */
 const MAX_PAGE_SIZE = 10_000
 /** Members report the status of this many pins at a time. */
-const READ_TOGETHER = 128
+const PINS_PER_STATUS_READ = 128
 const MAX_COUNTS = 1000
 
 /**
@@ -248,7 +248,7 @@ async function* unfinishedRequests(
   wanted: readonly RequestStatus[],
 ): AsyncGenerator<IndexedRequest> {
   const cids = [...(statuses ?? [])].flatMap(([cid, status]) => (wanted.includes(status) ? cid : []))
-  for await (const some of inBatches(cids, READ_TOGETHER)) {
+  for await (const some of inBatches(cids, PINS_PER_STATUS_READ)) {
     signal.throwIfAborted()
     const records = await view.find(some.map((cid) => parseCid(cid)))
     for (const request of records.flatMap((record) => record?.requests ?? [])) {
@@ -348,5 +348,5 @@ async function* byPin(
     })
   }
 
-  for await (const some of inBatches(requests, READ_TOGETHER)) yield* await fitting(some)
+  for await (const some of inBatches(requests, PINS_PER_STATUS_READ)) yield* await fitting(some)
 }

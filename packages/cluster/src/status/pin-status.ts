@@ -55,7 +55,7 @@ import { withAdvice } from './pin-advice.ts'
 import { withWeakestShard } from './shard-status.ts'
 
 /** Limit of CIDs in one page. The first page of unfinished pins is smaller, so that the first responses come soon. */
-const MAX_PAGE = 4 * MAX_CIDS_PER_REQUEST
+const MAX_PAGE_CIDS = 4 * MAX_CIDS_PER_REQUEST
 
 export interface StatusComponents {
   readonly consensus: Pick<Consensus, 'find' | 'peers' | 'state' | 'status'>
@@ -201,7 +201,7 @@ class Listing {
       .map(([peerId, info]) => ({ peerId, info, pins: this.#unfinishedOn(peerId, UNFINISHED_STATUSES) }))
 
     const { minRevision, consistency, signal } = this.#filter
-    const range = { minRevision, consistency, signal, pagePins: MAX_PAGE }
+    const range = { minRevision, consistency, signal, pagePins: MAX_PAGE_CIDS }
     for await (const { revision, records } of pinsetPages(this.#components.consensus, range)) {
       const subjects = records.map((record) => ({ cid: record.pin.cid, revision, record }))
       const last = (subjects.at(-1) as Subject).cid
@@ -230,7 +230,7 @@ class Listing {
     let pageSize = MAX_CIDS_PER_REQUEST
     for await (const cids of mergeUnfinished(lists)) {
       yield* this.#lookUp(cids, pageSize)
-      pageSize = MAX_PAGE
+      pageSize = MAX_PAGE_CIDS
     }
   }
 

@@ -52,7 +52,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   readonly #names: NameResolver
   readonly #clusterId: () => string | null
   readonly #pinset: BuiltInConnectorInit['pinset']
-  #hasToldStart = false
+  #hasSentStartIndex = false
   /** The call `release` that is about to be sent. */
   #nextRelease: { readonly leases: string[]; readonly done: Promise<void> } | undefined
 
@@ -82,9 +82,9 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   readonly neighbours: IpfsConnector['neighbours'] = (options) => this.#call('neighbours', {}, options)
 
   readonly state: IpfsConnector['state'] = async (options) => {
-    const lastIndexAtStart = this.#hasToldStart ? undefined : (await this.#pinset?.unapplied())?.lastIndex
+    const lastIndexAtStart = this.#hasSentStartIndex ? undefined : (await this.#pinset?.unapplied())?.lastIndex
     const state = await this.#call('state', { lastIndexAtStart, measuresSpace: options?.measuresSpace }, options)
-    this.#hasToldStart = true
+    this.#hasSentStartIndex = true
     return state
   }
 

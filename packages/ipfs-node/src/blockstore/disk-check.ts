@@ -117,7 +117,7 @@ export class DiskCheck {
     const isDue = this.#failure !== undefined || performance.now() >= this.#nextTestMs
     if (isDue) this.#nextTestMs = performance.now() + TEST_EVERY_MS
 
-    for (const step of isDue ? [write, read] : [look]) {
+    for (const step of isDue ? [write, read] : [openAndClose]) {
       const err = await step(this.#path).catch((err: unknown) => err as NodeJS.ErrnoException)
       if (err !== undefined && step === write) this.#writes.suspect()
       if (err?.syscall !== undefined && !HARMLESS.has(err.code ?? '')) {
@@ -137,7 +137,7 @@ export class DiskCheck {
   }
 }
 
-async function look(path: string): Promise<undefined> {
+async function openAndClose(path: string): Promise<undefined> {
   await (await open(path)).close()
 }
 

@@ -18,7 +18,7 @@ interface Store extends MeasuredStore {
 const WAIT_MS = 200
 const RECOUNT_WAIT_MS = 1_000
 /** Reports use at most a fiftieth of the time, apart from the first milliseconds of each count. */
-const TIME_SHARE = 50
+const INTERVAL_FACTOR = 50
 const CHEAP_MS = 25
 /** Other calls can run after this many pages. */
 const PAGES_PER_TURN = 8
@@ -89,7 +89,7 @@ export class SpaceMeter {
     const beganMs = performance.now()
     const leasedBytes = await sumLeases(this.#store, this.#findLeases(), { maxBytes: Infinity })
     this.#last = { state, leasedBytes, deletedBytes }
-    this.#idleUntilMs = beganMs + TIME_SHARE * (performance.now() - beganMs - CHEAP_MS)
+    this.#idleUntilMs = beganMs + INTERVAL_FACTOR * (performance.now() - beganMs - CHEAP_MS)
   }
 
   async *#findLeases(): AsyncGenerator<Leased[]> {

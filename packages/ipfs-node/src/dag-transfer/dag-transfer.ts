@@ -26,7 +26,7 @@ import type { Release } from './request-window.ts'
 
 /** The length of the first manifest. The next ones are longer if most of their blocks are new. */
 const MIN_CIDS = 256
-const GROWTH = 16
+const GROWTH_FACTOR = 16
 /** A response has at most this many bytes of blocks and a quarter of the window, or one block. */
 const BATCH_BYTES = 1 << 20
 const MAX_CHANNELS = 8
@@ -156,7 +156,7 @@ export class DagTransfer {
       if (areRaw) return await raceSignal(this.#pullRaw(roots, source, rounds), signal)
 
       for (let fetched = roots.length; ;) {
-        const limit = Math.min(MAX_CIDS, Math.max(MIN_CIDS, fetched * GROWTH))
+        const limit = Math.min(MAX_CIDS, Math.max(MIN_CIDS, fetched * GROWTH_FACTOR))
         const absent = this.#absent(roots, limit / 2, options)
         if (absent.length === 0) return 'complete'
         const round = this.#round(absent, options.isDirect === true ? 0 : limit, source, rounds)

@@ -25,9 +25,9 @@ import { NodeError } from '../errors.ts'
 import type { NodeSettings } from '../settings.ts'
 import type { PinTable } from './pin-table.ts'
 
-const LOOK_MS = 60_000
+const CHECK_INTERVAL_MS = 60_000
 /** After a collection, wait until this many times its duration has passed since its beginning. */
-const TIME_SHARE = 10
+const BACKOFF_FACTOR = 10
 /**
  * Only a write that does not fit ends a younger lease. So an upload in several requests works on an almost full disk.
  */
@@ -76,8 +76,8 @@ export class GarbageCollector {
     this.#leaseMs = settings.leaseMs ?? Infinity
     this.#hasPeer = settings.awaitReconciliation === true
     if (!this.#hasPeer) this.allow()
-    const init = { task: 'end old leases', logger: components.logger, firstAfterMs: LOOK_MS }
-    this.#worker = new Worker(init, () => this.collectIfDue().then(() => LOOK_MS))
+    const init = { task: 'end old leases', logger: components.logger, firstAfterMs: CHECK_INTERVAL_MS }
+    this.#worker = new Worker(init, () => this.collectIfDue().then(() => CHECK_INTERVAL_MS))
     void this.#worker.start()
   }
 
@@ -160,7 +160,7 @@ export class GarbageCollector {
     if (neededBytes === Infinity || uploadBytes > 0) this.#hasGarbage = 'yes'
 
     const goal = { expiredMs: -Infinity, neededBytes, uploadBytes, sparesRemoved }
-    const isPromising = this.#hasGarbage === 'yes' || (this.#hasGarbage === 'maybe' && this.#isRested)
+    const isPromising = this.#hasGarbage === 'yes' || (this.#hasGarbage === 'maybe' && this.#isBackoffOver)
     const isDue = this.#running !== undefined || isPromising
     // A collection that a person has started may free the space, and the next collection would then find nothing.
     if (isDue && this.#running === undefined && this.#collection !== undefined) {
@@ -182,7 +182,7 @@ export class GarbageCollector {
   async collectIfDue(): Promise<void> {
     const { logger, store } = this.#components
     try {
-      if (!this.#isRested) return
+      if (!this.#isBackoffOver) return
 
       const neededBytes = await store.space.bytesToFreeIfAlmostFull()
       const nowMs = store.db.nowMs()
@@ -196,7 +196,7 @@ export class GarbageCollector {
     }
   }
 
-  get #isRested(): boolean {
+  get #isBackoffOver(): boolean {
     return performance.now() >= this.#idleUntilMs
   }
 
@@ -247,7 +247,7 @@ export class GarbageCollector {
     }
 
     const ms = performance.now() - sinceMs
-    this.#idleUntilMs = sinceMs + ms * TIME_SHARE
+    this.#idleUntilMs = sinceMs + ms * BACKOFF_FACTOR
     const message =
       goal.neededBytes === 0
         ? 'Old unpinned blocks were deleted'

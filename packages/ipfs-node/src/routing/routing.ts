@@ -3,8 +3,8 @@
  *
  * - Each server has its own limit of searches, so a server that hangs does not delay the others. A failing server is left
  *   alone for a while.
- * - A search ends when the block has arrived, after `TIMEOUT_MS`, with `ENOUGH` connections, or after `MAX_PROVIDERS`
- *   nodes.
+ * - A search ends when the block has arrived, after `TIMEOUT_MS`, with `ENOUGH_CONNECTIONS` connections, or after
+ *   `MAX_PROVIDERS` nodes.
  * - Only a source in a private network may name private addresses.
  * - At most `MAX_CONNECTED` connections from searches stay open. The oldest is closed first.
  */
@@ -25,8 +25,8 @@ import { findProviders, type Provider } from './routing-server.ts'
 
 const MAX_SEARCHES = 8
 const MAX_DIALS = 8
-const ENOUGH = 3
-/** Gateways do not count towards `ENOUGH`. */
+const ENOUGH_CONNECTIONS = 3
+/** Gateways do not count towards `ENOUGH_CONNECTIONS`. */
 const ENOUGH_GATEWAYS = 8
 const MAX_PROVIDERS = 1000
 const MAX_CONNECTED = 64
@@ -152,7 +152,8 @@ export class Routing {
       for await (const provider of providers) {
         if (provider.id === this.#libp2p.peerId.toString()) continue
         results.push(await this.#connect(provider, source, signal))
-        const hasEnough = countOf(results, 'connected') >= ENOUGH || countOf(results, 'gateway') >= ENOUGH_GATEWAYS
+        const hasEnough =
+          countOf(results, 'connected') >= ENOUGH_CONNECTIONS || countOf(results, 'gateway') >= ENOUGH_GATEWAYS
         if (hasEnough || results.length >= MAX_PROVIDERS) enough.abort()
         if (signal.aborted) return
       }

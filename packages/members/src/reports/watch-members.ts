@@ -40,7 +40,7 @@ export function watchMembers(components: WatchMembersComponents, self: PeerId): 
   /** Members whose connection or tunnel has changed since the last request. */
   const outdated = new Set<PeerId>()
   /** The id of this peer's IPFS node that each member has got, or is getting. */
-  const told = new Map<PeerId, string | undefined>()
+  const sentNodeIds = new Map<PeerId, string | undefined>()
 
   const settledMs = (): number =>
     consensus.peers().membership.members.length >= LARGE_CLUSTER.members ? LARGE_CLUSTER.settledMs : MAX_AGE_MS.settled
@@ -67,11 +67,11 @@ export function watchMembers(components: WatchMembersComponents, self: PeerId): 
     tunnels.onClose(outdate)
     return [
       watch.onCheck(() => worker.wake()),
-      reports.onReport(({ peerId }, { failures }) => failures > 0 && told.delete(peerId)),
+      reports.onReport(({ peerId }, { failures }) => failures > 0 && sentNodeIds.delete(peerId)),
       consensus.events.on('membership:change', () => {
         reports.forgetRemoved()
-        for (const peerId of told.keys()) {
-          if (reports.get(peerId).response === null) told.delete(peerId)
+        for (const peerId of sentNodeIds.keys()) {
+          if (reports.get(peerId).response === null) sentNodeIds.delete(peerId)
         }
         worker.wake()
       }),
@@ -82,7 +82,7 @@ export function watchMembers(components: WatchMembersComponents, self: PeerId): 
     const node = (await watch.health()).identity?.id
     let pauseMs = settledMs()
     for (const member of consensus.peers().membership.members) {
-      const askBack = member.peerId !== self && node !== undefined && told.get(member.peerId) !== node
+      const askBack = member.peerId !== self && node !== undefined && sentNodeIds.get(member.peerId) !== node
       const ageMs = maxAgeMs(member, askBack)
       const dueInMs = reports.get(member.peerId).respondedMs + ageMs - performance.now()
       // The report of a member that may be away gets outdated by each new pin.
@@ -90,7 +90,7 @@ export function watchMembers(components: WatchMembersComponents, self: PeerId): 
       if (reports.refresh(member, ageMs, { askBack, signal }) === null) continue
 
       outdated.delete(member.peerId)
-      told.set(member.peerId, node)
+      sentNodeIds.set(member.peerId, node)
     }
     return Math.max(ROUND_MS, pauseMs)
   })

@@ -7,7 +7,7 @@
  */
 import type { Dialer, Logger, Obstacle, PeerId, Progress } from '@pinset/interface'
 import { bytesText, nameOf, obstacleText } from '@pinset/model'
-import { type Health, BEHIND_AFTER, type RaftStatus } from '@pinset/raft'
+import { type Health, BEHIND_AFTER_ELECTION_TIMEOUTS, type RaftStatus } from '@pinset/raft'
 
 import type { Clock } from '../ports.ts'
 import type { Timing } from '../settings.ts'
@@ -46,14 +46,14 @@ interface Facts {
 }
 
 /** A report counts for this many election timeouts. Its sender repeats it after each one. */
-const REPORT_LIFETIME = 4
+const REPORT_LIFETIME_ELECTION_TIMEOUTS = 4
 /**
  * A member that was silent for this many election timeouts gets new time to catch up. A shorter silence is not enough:
  * a voter that hears nobody still asks for votes every one or two election timeouts.
  */
-const AWAY_AFTER = 3
+const AWAY_AFTER_ELECTION_TIMEOUTS = 3
 /** After this many election timeouts, the progress of a snapshot is logged again. */
-const LOG_AGAIN_AFTER = 10
+const LOG_AGAIN_AFTER_ELECTION_TIMEOUTS = 10
 
 const OBSTACLE_OF_HEALTH: Partial<Record<Health, Obstacle>> = {
   behind: { kind: 'behind' },
@@ -119,7 +119,10 @@ export class MemberProgress {
   /** Another member has sent its report, which replaces the last one. */
   received(from: PeerId, obstacles: ProgressReport): void {
     const { clock, timing } = this.#own
-    this.#factsOf(from).report = { obstacles, expiresMs: clock.nowMs() + REPORT_LIFETIME * timing.electionTimeoutMs }
+    this.#factsOf(from).report = {
+      obstacles,
+      expiresMs: clock.nowMs() + REPORT_LIFETIME_ELECTION_TIMEOUTS * timing.electionTimeoutMs,
+    }
   }
 
   /** Another member has said how far it has applied the log. */
@@ -138,7 +141,8 @@ export class MemberProgress {
     this.#facts = new Map(peerset.members.map(({ peerId }) => [peerId, this.#factsOf(peerId)]))
 
     for (const [peerId, facts] of this.#facts) {
-      const isAway = (this.#dialer.sinceHeardMs(peerId) ?? Infinity) > AWAY_AFTER * timing.electionTimeoutMs
+      const isAway =
+        (this.#dialer.sinceHeardMs(peerId) ?? Infinity) > AWAY_AFTER_ELECTION_TIMEOUTS * timing.electionTimeoutMs
       if (isAway || this.#askLeader(peerId, raft) === undefined) facts.laggedMs = 0
       else if (this.#isReachable(peerId)) facts.laggedMs = (facts.laggedMs ?? 0) + timing.heartbeatMs
     }
@@ -169,7 +173,7 @@ export class MemberProgress {
    * is the only obstacle with which a member still confirms entries.
    */
   #findObstacle(peerId: PeerId, raft: RaftStatus): Obstacle | undefined {
-    const ownReason = peerId === this.#own.peerId ? this.#observeSelf(raft) : this.#toldBy(peerId, peerId)
+    const ownReason = peerId === this.#own.peerId ? this.#observeSelf(raft) : this.#reportedBy(peerId, peerId)
     if (ownReason !== undefined && ownReason.kind !== 'diverged') return ownReason
 
     // A member that has just come back needs a moment to catch up.
@@ -179,7 +183,7 @@ export class MemberProgress {
 
   /** What the leader thinks of a member. */
   #askLeader(peerId: PeerId, raft: RaftStatus): Obstacle | undefined {
-    if (raft.role !== 'leader') return this.#toldBy(this.#own.leader, peerId)
+    if (raft.role !== 'leader') return this.#reportedBy(this.#own.leader, peerId)
 
     const health = findHealth(raft, peerId)
     const bytes = health === 'behind' ? (this.#own.snapshotBytesOf(peerId) ?? 0) : 0
@@ -187,7 +191,7 @@ export class MemberProgress {
     return OBSTACLE_OF_HEALTH[health]
   }
 
-  #toldBy(reporter: PeerId | null, about: PeerId): Obstacle | undefined {
+  #reportedBy(reporter: PeerId | null, about: PeerId): Obstacle | undefined {
     const report = reporter === null ? undefined : this.#facts.get(reporter)?.report
     if (report === undefined || report.expiresMs < this.#own.clock.nowMs()) return undefined
     return report.obstacles.find(({ peerId }) => peerId === about)?.obstacle
@@ -210,7 +214,7 @@ export class MemberProgress {
 
     // After an election, nobody knows at first who is behind. That is no recovery.
     if (raft.leader === null || raft.term !== this.#led.term) this.#led = { term: raft.term, sinceMs: nowMs }
-    const hasLeaderJudged = nowMs - this.#led.sinceMs > (BEHIND_AFTER + 1) * timing.electionTimeoutMs
+    const hasLeaderJudged = nowMs - this.#led.sinceMs > (BEHIND_AFTER_ELECTION_TIMEOUTS + 1) * timing.electionTimeoutMs
 
     for (const member of peerset.members) {
       const facts = this.#factsOf(member.peerId)
@@ -230,7 +234,8 @@ export class MemberProgress {
 
     const { clock, timing } = this.#own
     return (
-      obstacle.detail !== logged.detail && clock.nowMs() - logged.atMs >= LOG_AGAIN_AFTER * timing.electionTimeoutMs
+      obstacle.detail !== logged.detail &&
+      clock.nowMs() - logged.atMs >= LOG_AGAIN_AFTER_ELECTION_TIMEOUTS * timing.electionTimeoutMs
     )
   }
 

@@ -37,7 +37,7 @@ export interface Trust {
 }
 
 /** The newest committed members, as told by a member that has applied the log up to an entry. */
-export type ToldMembers = Omit<CommittedMembership, 'clusterId' | 'epoch'>
+export type ReportedMembers = Omit<CommittedMembership, 'clusterId' | 'epoch'>
 
 interface PeersetInit {
   readonly peerId: PeerId
@@ -61,7 +61,7 @@ export class Peerset {
    * First the membership that admitted this peer. Null on the peer that founded the cluster, and on a peer without a
    * cluster.
    */
-  #told: ToldMembers | null = null
+  #reported: ReportedMembers | null = null
   /** The index of the membership that admitted this peer. */
   #admittedIndex = 0
   /** Peers that have shown the voucher for this index. Each counts until a later membership is committed. */
@@ -125,12 +125,12 @@ export class Peerset {
 
   /** The vouchers that this peer accepts. */
   get trust(): Trust {
-    const index = Math.max(this.#committedIndex, this.#told?.index ?? 0)
-    const told = this.#told?.index === index ? this.#told.members : []
+    const index = Math.max(this.#committedIndex, this.#reported?.index ?? 0)
+    const reported = this.#reported?.index === index ? this.#reported.members : []
 
     // A leader makes one change at a time, so the last but one membership is committed, and earlier ones are replaced.
     const logged = this.#memberships.slice(-2).filter((each) => each.index >= index)
-    const members = [...told, ...logged.flatMap(({ membership }) => membership.members)]
+    const members = [...reported, ...logged.flatMap(({ membership }) => membership.members)]
     return { index, signers: [...new Set(members.map(({ peerId }) => peerId))] }
   }
 
@@ -146,27 +146,27 @@ export class Peerset {
 
   /** Whether a member has told of a new database of this peer, while the log still lists the old one. */
   isReplaced(peerId: PeerId): boolean {
-    const told = this.#told
-    const present = told?.members.find((each) => each.peerId === peerId)
-    if (told === null || present === undefined) return false
+    const reported = this.#reported
+    const present = reported?.members.find((each) => each.peerId === peerId)
+    if (reported === null || present === undefined) return false
 
     const logged = this.member(peerId)
-    return logged !== undefined && logged.storageId !== present.storageId && this.#isNewerThanLog(told)
+    return logged !== undefined && logged.storageId !== present.storageId && this.#isNewerThanLog(reported)
   }
 
   get relation(): PeerRelation {
     const { index } = this.newest
-    const told = this.#told
+    const reported = this.#reported
 
     // Ask this first: an old log still lists a peer that was removed meanwhile.
-    if (told !== null && !told.members.some((each) => this.#isSelf(each)) && this.#isNewerThanLog(told)) {
+    if (reported !== null && !reported.members.some((each) => this.#isSelf(each)) && this.#isNewerThanLog(reported)) {
       return 'removed'
     }
     if (this.self !== undefined) return 'member'
 
     // The log has not reached the membership that admitted this peer. Memberships before it do not list this peer, but
     // have not removed it.
-    if (index <= (told?.index ?? 0)) return 'joining'
+    if (index <= (reported?.index ?? 0)) return 'joining'
 
     // The newest membership in the log removes this peer, but only once it is committed.
     return index <= this.#committedIndex ? 'removed' : 'member'
@@ -196,14 +196,14 @@ export class Peerset {
   }
 
   /** A member has sent its newest membership. Returns whether this is news. */
-  learn(told: ToldMembers): boolean {
-    const before = { index: this.#told?.index, relation: this.relation }
+  learn(reported: ReportedMembers): boolean {
+    const before = { index: this.#reported?.index, relation: this.relation }
     // An earlier response was newer.
-    if (told.appliedIndex < (this.#told?.appliedIndex ?? 0)) return false
+    if (reported.appliedIndex < (this.#reported?.appliedIndex ?? 0)) return false
 
-    this.#told = told
+    this.#reported = reported
     this.#refresh()
-    return before.index !== told.index || before.relation !== this.relation
+    return before.index !== reported.index || before.relation !== this.relation
   }
 
   /** This member has shown a valid voucher for this index. */
@@ -227,7 +227,7 @@ export class Peerset {
   }
 
   /** Whether the newest membership in the log is older than this one, or will never be committed. */
-  #isNewerThanLog({ appliedIndex, appliedTerm }: ToldMembers): boolean {
+  #isNewerThanLog({ appliedIndex, appliedTerm }: ReportedMembers): boolean {
     // Entries of an earlier term above the applied index will never be committed.
     return appliedIndex >= this.newest.index || appliedTerm > this.#lastTerm()
   }
@@ -237,7 +237,8 @@ export class Peerset {
     const inForce = this.#memberships.findLastIndex(({ index }) => index <= this.#committedIndex)
     this.#memberships = this.#memberships.slice(Math.max(0, inForce))
 
-    const told = this.#told !== null && this.#told.index > this.#committedIndex ? this.#told.members : []
+    const reported =
+      this.#reported !== null && this.#reported.index > this.#committedIndex ? this.#reported.members : []
     // The snapshot of a new peer may list members that were removed before it joined.
     const present = this.#memberships.filter(({ index }) => index >= this.#admittedIndex)
 
@@ -245,7 +246,7 @@ export class Peerset {
     this.#introduced = this.#introduced.filter(({ index }) => index >= trust.index)
     const introduced = this.#introduced.map(({ member }) => member)
 
-    this.#known = [...present.flatMap(({ membership }) => membership.members), ...told, ...introduced]
+    this.#known = [...present.flatMap(({ membership }) => membership.members), ...reported, ...introduced]
   }
 
   #isSelf({ peerId, storageId }: Member): boolean {

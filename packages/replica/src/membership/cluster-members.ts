@@ -17,9 +17,9 @@ import type { Joiner } from './joiner.ts'
 /** Ask the members after this many election timeouts without a leader. */
 const ASK_AFTER_ELECTION_TIMEOUTS = 2
 /** Ask again after this many election timeouts. */
-const PAUSE = 5
+const PAUSE_ELECTION_TIMEOUTS = 5
 /** The same on a removed peer. It still asks, because new members may have added it again. */
-const PAUSE_WHEN_REMOVED = 60
+const REMOVED_PAUSE_ELECTION_TIMEOUTS = 60
 /** Log a warning after this many rounds without any response. */
 const MAX_SILENT_ROUNDS = 12
 
@@ -135,7 +135,7 @@ export class ClusterMembers implements Admission {
         left = ASK_AFTER_ELECTION_TIMEOUTS
       } else if (left === 0) {
         await this.#ask(signal)
-        left = peerset.relation === 'removed' ? PAUSE_WHEN_REMOVED : PAUSE
+        left = peerset.relation === 'removed' ? REMOVED_PAUSE_ELECTION_TIMEOUTS : PAUSE_ELECTION_TIMEOUTS
       }
     })
   }

@@ -19,9 +19,9 @@ import { votersOf } from './voters.ts'
  * The pause between two comparisons with all members, in election timeouts. Until the first verdict, and while states
  * differ, the voters are also asked once per election timeout.
  */
-const PAUSE = 10
+const PAUSE_ELECTION_TIMEOUTS = 10
 /** The same pause for an idle follower. */
-const IDLE_PAUSE = 60
+const IDLE_PAUSE_ELECTION_TIMEOUTS = 60
 /** A learner has this many election timeouts to apply the log up to the next checkpoint. */
 const LEARNER_WAIT_ELECTION_TIMEOUTS = 10
 /** The other voters may need a moment to reach the index of the leader. */
@@ -64,8 +64,8 @@ export class StateComparison {
 
       this.#clocks.check()
 
-      const pause = this.#isIdle() ? IDLE_PAUSE : PAUSE
-      if (clock.nowMs() >= askedAllAtMs + pause * timing.electionTimeoutMs) {
+      const electionTimeouts = this.#isIdle() ? IDLE_PAUSE_ELECTION_TIMEOUTS : PAUSE_ELECTION_TIMEOUTS
+      if (clock.nowMs() >= askedAllAtMs + electionTimeouts * timing.electionTimeoutMs) {
         await this.#compare(peerset.members, signal)
         askedAllAtMs = clock.nowMs()
       } else if (this.#verdict.index === 0 || this.#hasOpenDifference()) {
@@ -85,13 +85,13 @@ export class StateComparison {
     const deadlineMs = clock.nowMs() + CHECKPOINT_MS + LEARNER_WAIT_ELECTION_TIMEOUTS * timing.electionTimeoutMs
 
     while (clock.nowMs() < deadlineMs) {
-      const [theirs, told] = await Promise.all([
+      const [theirs, ofVoters] = await Promise.all([
         this.#ask(learner, signal),
         this.#collect(this.#reachableVoters(), signal),
       ])
       if (theirs.length === 0) return false
 
-      const verdict = new StateVerdict().update(theirs, told)
+      const verdict = new StateVerdict().update(theirs, ofVoters)
       if (verdict !== undefined && verdict.index >= appliedIndex) return verdict.kind === 'confirmed'
       await delay(clock, retryDelayMs, signal)
     }
@@ -164,12 +164,12 @@ export class StateComparison {
     const { applier, driver } = this.#runtime
     const before = this.#verdict
     const own = applier.checkpoints()
-    const told = await this.#collect(members, signal)
+    const ofVoters = await this.#collect(members, signal)
     if (signal.aborted) return
 
     const isStateReplaced = this.#verdict !== before
     if (isStateReplaced || driver.haltCause !== null) return
-    const verdict = this.#verdict.update(own, told)
+    const verdict = this.#verdict.update(own, ofVoters)
     if (verdict !== undefined) this.#act(verdict)
   }
 

@@ -7,7 +7,7 @@ import type { RaftRuntime } from '../raft-runtime.ts'
 import { isTrusted, voucherText } from './vouchers.ts'
 
 /** Election timeouts between two rounds. */
-const PAUSE = 2
+const PAUSE_ELECTION_TIMEOUTS = 2
 
 /**
  * Introduces this peer whenever a member may not know it.
@@ -30,7 +30,7 @@ export function keepIntroducing(runtime: RaftRuntime, rpc: Pick<Rpc, 'call'>): (
     }
   }
 
-  return repeat(clock, PAUSE * timing.electionTimeoutMs, async (signal) => {
+  return repeat(clock, PAUSE_ELECTION_TIMEOUTS * timing.electionTimeoutMs, async (signal) => {
     const { ownRecord } = peerset
     if (ownRecord === undefined || driver.haltCause !== null) return
 

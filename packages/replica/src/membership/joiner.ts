@@ -49,7 +49,7 @@ export class Joiner {
   readonly #onBound: (record: AdmissionRecord) => void
   readonly #stopping = new AbortController()
   #binding: Promise<void> = Promise.resolve()
-  #looking: Promise<void> | null = null
+  #asking: Promise<void> | null = null
   #joining: Promise<void> | null = null
   /** Why the last attempt through each member has failed. */
   readonly #problems = new Map<MultiaddrText, string>()
@@ -76,8 +76,8 @@ export class Joiner {
   contacted(by: PeerId): void {
     const isBelieved = this.#invitation?.addresses.some((address) => address.endsWith(`/p2p/${by}`)) ?? true
     if (isBelieved && !this.#isBound() && !this.#stopping.signal.aborted) {
-      this.#looking ??= this.#look(by).finally(() => {
-        this.#looking = null
+      this.#asking ??= this.#askForMembership(by).finally(() => {
+        this.#asking = null
       })
     }
   }
@@ -93,11 +93,11 @@ export class Joiner {
   async stop(): Promise<void> {
     this.#stopping.abort()
     await this.#joining
-    await this.#looking
+    await this.#asking
     await this.#binding
   }
 
-  async #look(by: PeerId): Promise<void> {
+  async #askForMembership(by: PeerId): Promise<void> {
     const { logger } = this.#runtime
     try {
       const { signal } = this.#stopping

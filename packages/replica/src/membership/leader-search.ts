@@ -13,7 +13,7 @@ import type { RaftRuntime } from '../raft-runtime.ts'
 import { groupByPeer } from './peer-address.ts'
 
 /** Ask again after this many election timeouts. */
-const PAUSE = 2
+const PAUSE_ELECTION_TIMEOUTS = 2
 
 /** Asks the members until one has a leader. Resolves once the next start will create a new database. */
 export async function replaceWhenLed(
@@ -23,7 +23,7 @@ export async function replaceWhenLed(
   signal: AbortSignal,
 ): Promise<void> {
   const { clock, logger, storage, timing } = runtime
-  for (; ; await delay(clock, PAUSE * timing.electionTimeoutMs, signal)) {
+  for (; ; await delay(clock, PAUSE_ELECTION_TIMEOUTS * timing.electionTimeoutMs, signal)) {
     for (const member of groupByPeer(addresses)) {
       signal.throwIfAborted()
       const confirmed = await rpc

@@ -49,24 +49,24 @@ export class StateVerdict {
    * @param own - in ascending order.
    * @returns undefined until enough voters have had an index in common with this peer.
    */
-  update(own: readonly Checkpoint[], told: VoterCheckpoints): Verdict | undefined {
+  update(own: readonly Checkpoint[], ofVoters: VoterCheckpoints): Verdict | undefined {
     for (const peer of this.#outvoted) {
-      if (!told.has(peer)) this.#outvoted.delete(peer)
+      if (!ofVoters.has(peer)) this.#outvoted.delete(peer)
     }
 
     for (const mine of own) {
       if (mine.index < this.index) continue
-      this.#verdict = this.#askMajority(mine, told) ?? this.#findDispute(mine, told) ?? this.#verdict
+      this.#verdict = this.#askMajority(mine, ofVoters) ?? this.#findDispute(mine, ofVoters) ?? this.#verdict
     }
     return this.#verdict
   }
 
-  #askMajority(mine: Checkpoint, told: VoterCheckpoints): Verdict | undefined {
+  #askMajority(mine: Checkpoint, ofVoters: VoterCheckpoints): Verdict | undefined {
     const { index } = mine
-    const agreed = findAgreed(told, index)
+    const agreed = findAgreed(ofVoters, index)
     if (agreed === undefined) return undefined
 
-    const { same: voters, different } = splitVoters(told, agreed)
+    const { same: voters, different } = splitVoters(ofVoters, agreed)
     for (const peer of voters) this.#outvoted.delete(peer)
     for (const peer of different) this.#outvoted.add(peer)
 
@@ -74,26 +74,26 @@ export class StateVerdict {
     return { kind: isSame(mine, agreed) ? 'confirmed' : 'outvoted', index, voters }
   }
 
-  #findDispute(mine: Checkpoint, told: VoterCheckpoints): Verdict | undefined {
+  #findDispute(mine: Checkpoint, ofVoters: VoterCheckpoints): Verdict | undefined {
     // Only another majority can change the verdict of a majority.
     if (this.#verdict?.kind === 'outvoted' || this.#verdict?.kind === 'other-log') return undefined
 
-    const voters = splitVoters(told, mine).different.filter((peer) => !this.#outvoted.has(peer))
+    const voters = splitVoters(ofVoters, mine).different.filter((peer) => !this.#outvoted.has(peer))
     return voters.length === 0 ? undefined : { kind: 'disputed', index: mine.index, voters }
   }
 }
 
 /** The checkpoint that a majority of the voters has at this index. */
-function findAgreed(told: VoterCheckpoints, index: Index): Checkpoint | undefined {
-  const candidates = [...told.values()].flat().filter((each) => each.index === index)
-  return candidates.find((each) => splitVoters(told, each).same.length > told.size / 2)
+function findAgreed(ofVoters: VoterCheckpoints, index: Index): Checkpoint | undefined {
+  const candidates = [...ofVoters.values()].flat().filter((each) => each.index === index)
+  return candidates.find((each) => splitVoters(ofVoters, each).same.length > ofVoters.size / 2)
 }
 
 /** Leaves out the voters that have no checkpoint at this index. */
-function splitVoters(told: VoterCheckpoints, checkpoint: Checkpoint): Record<'same' | 'different', PeerId[]> {
+function splitVoters(ofVoters: VoterCheckpoints, checkpoint: Checkpoint): Record<'same' | 'different', PeerId[]> {
   const same: PeerId[] = []
   const different: PeerId[] = []
-  for (const [peer, checkpoints] of told) {
+  for (const [peer, checkpoints] of ofVoters) {
     const theirs = checkpoints.find(({ index }) => index === checkpoint.index)
     if (theirs === undefined) continue
     if (isSame(theirs, checkpoint)) same.push(peer)

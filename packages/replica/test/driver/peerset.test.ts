@@ -2,7 +2,7 @@ import { type Member, type PeerId, NO_MEMBERS } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { encodeAdmissionRecord, encodeMembershipEntry } from '../../src/codec/membership-codec.ts'
-import { Peerset, type ToldMembers } from '../../src/driver/peerset.ts'
+import { Peerset, type ReportedMembers } from '../../src/driver/peerset.ts'
 import { CLUSTER_ID } from '../fakes/member-rpc.ts'
 import { member } from '../support/samples.ts'
 
@@ -33,7 +33,7 @@ function createPeerset(memberships: readonly { index: number; data: Uint8Array }
   return new Peerset({ peerId: own, identity, boot: { base, memberships }, lastTerm: () => TERM })
 }
 
-function told(index: number, members: readonly Member[], appliedIndex = index, appliedTerm = TERM): ToldMembers {
+function told(index: number, members: readonly Member[], appliedIndex = index, appliedTerm = TERM): ReportedMembers {
   return { index, members, appliedIndex, appliedTerm }
 }
 

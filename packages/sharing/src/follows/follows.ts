@@ -49,7 +49,7 @@ const MAX_MS = 3650 * 86_400_000
 /** After a failure, a follow with a longer interval polls again after this time. */
 const RETRY_MS = 600_000
 /** If a problem repeats, the pause is at least this many times as long as the poll. */
-const REST_FACTOR = 10
+const BACKOFF_FACTOR = 10
 const CHECK_SOURCE_MS = 60_000
 const MIN_TAKE_OVER_MS = 5_000
 const MAX_TAKE_OVER_MS = 30_000
@@ -294,8 +294,8 @@ export class Follows implements Startable {
       if (!isRepeated) logger.warn('A follow has a problem', { follow: name, problem })
 
       // A failed pin may be downloaded again at each poll. So a long poll with the same problem gets a long pause.
-      const restMs = isRepeated ? REST_FACTOR * (performance.now() - beginMs) : 0
-      pauseMs = Math.max(Math.min(pauseMs, RETRY_MS), restMs)
+      const backoffMs = isRepeated ? BACKOFF_FACTOR * (performance.now() - beginMs) : 0
+      pauseMs = Math.max(Math.min(pauseMs, RETRY_MS), backoffMs)
     }
 
     this.#jobs.report({ ...before, lastSuccessMs, problem, nextMs: Math.ceil(Date.now() + pauseMs) })

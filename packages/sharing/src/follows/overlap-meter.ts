@@ -11,7 +11,7 @@ import { FOLLOW_EXTENSION } from './follow-table.ts'
 import type { Poll } from './poll.ts'
 
 /** A measurement walks all content. So it waits until the pins have this part of the quota. */
-const MIN_USED = 0.1
+const MIN_USED_SHARE = 0.1
 /** A partial measurement is repeated after this many times its duration. */
 const PAUSE_FACTOR = 10
 const NOTHING_SHARED: Measurement = { groups: [] }
@@ -41,7 +41,7 @@ export class OverlapMeter {
     {
       await using view = await peer.consensus.state({ signal })
       usage = await view.usage(owner)
-      if (usage.pins < 2 || sumSizes(usage) < MIN_USED * (follow.maxBytes || Infinity)) return NOTHING_SHARED
+      if (usage.pins < 2 || sumSizes(usage) < MIN_USED_SHARE * (follow.maxBytes || Infinity)) return NOTHING_SHARED
       if (this.#last?.usage === toKey(usage) && performance.now() < this.#last.untilMs) return this.#last.result
       parts = await listParts(view, poll)
     }

@@ -9,7 +9,7 @@
 export const SCHEDULE_HEADER = 'pinset-poll'
 
 /** The source gets this part of an interval for its poll. If it needs more, it says `next=0`, and is asked again. */
-const MARGIN = 1 / 30
+const MARGIN_SHARE = 1 / 30
 const MIN_MARGIN_MS = 100
 
 export function scheduleText(nextMs: number, everyMs: number): string {
@@ -29,5 +29,5 @@ export function alignPause(schedule: string, everyMs: number): number {
   if (nextMs >= everyMs) return everyMs
 
   const skipped = Math.ceil((everyMs - nextMs) / theirsMs) - 1
-  return nextMs + skipped * theirsMs + Math.max(MIN_MARGIN_MS, everyMs * MARGIN)
+  return nextMs + skipped * theirsMs + Math.max(MIN_MARGIN_MS, everyMs * MARGIN_SHARE)
 }

@@ -43,9 +43,9 @@ const MAX_CHANGED = 200_000
  * minute.
  */
 const PAUSE_MS_PER_VERSION = 1_000
-/** The pause is at least this many times as long as the last update, up to `MAX_REST_MS`. */
-const REST_FACTOR = 10
-const MAX_REST_MS = 120_000
+/** The pause is at least this many times as long as the last update, up to `MAX_BACKOFF_MS`. */
+const BACKOFF_FACTOR = 10
+const MAX_BACKOFF_MS = 120_000
 /**
  * An extra pause during a stream of pins, because each new version slows the stream down. Volunteers poll half as often
  * by default.
@@ -148,10 +148,10 @@ export class ListBuilder implements Startable {
       this.#noteAll()
       throw error
     } finally {
-      const restMs = Math.min(REST_FACTOR * (performance.now() - beginMs), MAX_REST_MS)
+      const backoffMs = Math.min(BACKOFF_FACTOR * (performance.now() - beginMs), MAX_BACKOFF_MS)
       const hasFailed = this.problem !== undefined
       const minPauseMs = hasFailed ? RETRY_MS : (await versions.list(signal)).length * PAUSE_MS_PER_VERSION
-      this.#dueMs = performance.now() + Math.max(restMs, minPauseMs)
+      this.#dueMs = performance.now() + Math.max(backoffMs, minPauseMs)
     }
   }
 

@@ -16,9 +16,9 @@ import { BlockCounter, type SharedGroup } from './shared-blocks.ts'
 
 const BUCKETS = 256
 /** Only the first pins in the order can be chosen, up to this many times the budget. */
-const CONSIDERED = 2
+const CONSIDERED_BUDGETS = 2
 /** Pins beyond this many times the budget are forgotten. So the memory depends on the budget, and not on the list. */
-const REMEMBERED = 4
+const REMEMBERED_BUDGETS = 4
 
 export interface Amount {
   readonly bytes: number
@@ -75,7 +75,7 @@ export class Share {
         const addedBytes = counter.addedBytes(cid, bytes)
         seen.bytes += addedBytes
         seen.pins += 1
-        if (addedBytes > room.bytes || room.pins === 0 || hasSeen(CONSIDERED)) continue
+        if (addedBytes > room.bytes || room.pins === 0 || hasSeen(CONSIDERED_BUDGETS)) continue
 
         counter.count(cid)
         room.bytes -= addedBytes
@@ -84,7 +84,7 @@ export class Share {
         if (!this.#chosen.delete(cid)) result.set(cid, bytes)
       }
 
-      if (hasSeen(REMEMBERED)) this.#buckets.length = at + 1
+      if (hasSeen(REMEMBERED_BUDGETS)) this.#buckets.length = at + 1
       if (isSliceOver()) await pause()
     }
 
@@ -92,7 +92,7 @@ export class Share {
     this.#chosen = chosen
     this.#room = room
 
-    const needsForgotten = this.#buckets.length < BUCKETS && !hasSeen(CONSIDERED)
+    const needsForgotten = this.#buckets.length < BUCKETS && !hasSeen(CONSIDERED_BUDGETS)
     return needsForgotten ? undefined : result
   }
 }

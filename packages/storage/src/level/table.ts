@@ -19,7 +19,7 @@ const BLOCK_TRAILER_BYTES = 5
 /** Bytes per read. Their checksum takes about half a millisecond, during which nothing else runs. */
 const WINDOW_BYTES = 256 * 1024
 /** In the background, a check waits nine times as long as it works. */
-const PAUSE = 9
+const PAUSE_FACTOR = 9
 
 interface TableOptions extends AbortOptions {
   /** Check the data too. */
@@ -179,7 +179,8 @@ class BlockReader {
   async #rest(): Promise<void> {
     const { signal, isInBackground = false } = this.#options
     signal?.throwIfAborted()
-    if (isInBackground) await sleep((performance.now() - this.#windowReadMs) * PAUSE, undefined, { signal, ref: false })
+    if (isInBackground)
+      await sleep((performance.now() - this.#windowReadMs) * PAUSE_FACTOR, undefined, { signal, ref: false })
     this.#windowReadMs = performance.now()
   }
 

@@ -108,7 +108,7 @@ const ABSENT: Stage = { state: 'searching' }
 /** As `dueMs`: after all new work, and before all retries. */
 const BEFORE_RETRIES = 0
 /** Several holders may have fetched a pin from outside. They take turns of this length, so that few of them write. */
-const SHORT_TURN = 1 / 80
+const SHORT_TURN_SHARE = 1 / 80
 /** After a member has failed to send a pin, the pause is this multiple of the time that the pin has waited. */
 const MEMBER_PAUSE_FACTOR = 4
 /** The longest pause after an origin has failed to send a pin. */
@@ -208,7 +208,7 @@ function succeed(row: Row, { copy }: Succeeded, timing: Timing): Row | undefined
 }
 
 function chooseReportMs(turn: number, isFirst: boolean, { nowMs, pauses }: Timing): number {
-  if (isFirst) return nowMs + Math.ceil(turn * SHORT_TURN * pauses.reportTurnMs)
+  if (isFirst) return nowMs + Math.ceil(turn * SHORT_TURN_SHARE * pauses.reportTurnMs)
 
   // Rounding lets many late reports share one write.
   const delayMs = turn * pauses.reportTurnMs

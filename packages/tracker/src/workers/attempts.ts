@@ -66,7 +66,7 @@ const SEARCH_SLICE_MS = 20_000
 const MANY_FAILURES = 1_000
 
 /** The room must grow by this factor and by these bytes, because it changes a little all the time. */
-const GROWTH = 1.1
+const GROWTH_FACTOR = 1.1
 const GROWTH_BYTES = 1e6
 /** See `chooseRetryRoom`. */
 const MAX_SIZE_FACTOR = 1.5
@@ -366,7 +366,7 @@ export class Attempts {
 
     // Other pins may have taken the space. But the declared size may be false, so it counts only once.
     const tooLittle = Math.max(left, neededBytesOf(row) === 0 ? Math.min(roomBytes, declared) : roomBytes)
-    const grownBytes = Math.min(Math.ceil(tooLittle * GROWTH + GROWTH_BYTES), Number.MAX_SAFE_INTEGER)
+    const grownBytes = Math.min(Math.ceil(tooLittle * GROWTH_FACTOR + GROWTH_BYTES), Number.MAX_SAFE_INTEGER)
     const neededBytes = Math.min(grownBytes, chooseRetryRoom(pin, neededBytesOf(row)))
 
     const message = `${DOES_NOT_FIT} ${error.message}`
@@ -401,7 +401,7 @@ function lacksSpace(failure: Failure, neededBytes: number): CopyEvent {
  */
 function chooseRetryRoom({ bytes = Infinity }: Job['pin'], lastBytes: number): number {
   if (lastBytes < bytes) return bytes
-  return lastBytes < bytes * MAX_SIZE_FACTOR ? Math.ceil(lastBytes * GROWTH) : Infinity
+  return lastBytes < bytes * MAX_SIZE_FACTOR ? Math.ceil(lastBytes * GROWTH_FACTOR) : Infinity
 }
 
 function neededBytesOf({ stage }: Row): number {

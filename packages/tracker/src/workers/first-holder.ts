@@ -20,7 +20,7 @@ interface FirstHolderContext extends Pick<TrackerContext, 'consensus' | 'rpc' | 
 }
 
 /** The pause between two questions about a pin. It grows with the wait, so a long list causes few questions. */
-const PAUSE = { shareOfWait: 1 / 4, minMs: 250, maxMs: 120_000 }
+const QUESTION_BACKOFF = { shareOfWait: 1 / 4, minMs: 250, maxMs: 120_000 }
 
 /** Whether a gateway may be asked for this pin, of which no peer has had a complete copy. */
 export function needsGateway(pin: Pin): boolean {
@@ -70,7 +70,9 @@ function rankHolders(pin: Pin, members: readonly PeerId[]): readonly PeerId[] {
 }
 
 function choosePauseMs(row: Row): number {
-  return Math.ceil(Math.min(Math.max(waitedMs(row) * PAUSE.shareOfWait, PAUSE.minMs), PAUSE.maxMs))
+  return Math.ceil(
+    Math.min(Math.max(waitedMs(row) * QUESTION_BACKOFF.shareOfWait, QUESTION_BACKOFF.minMs), QUESTION_BACKOFF.maxMs),
+  )
 }
 
 function waitedMs({ changedMs }: Row): number {

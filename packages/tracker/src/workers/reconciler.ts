@@ -53,7 +53,7 @@ interface PageOptions {
 }
 
 const PAGES = { pagePins: 256, pagesPerView: 8 }
-const SHARE = 0.1
+const TIME_SHARE = 0.1
 const RETRY_MS = 5_000
 /** How long a garbage collection waits for the comparison. */
 const WAIT_MS = 60_000
@@ -83,7 +83,7 @@ export class Reconciler {
 
   constructor(context: ReconcilerContext) {
     this.#context = context
-    const share = (): number => (this.isReconciled && !this.#isDue && !context.store.notes.hasSurplus ? SHARE : 1)
+    const share = (): number => (this.isReconciled && !this.#isDue && !context.store.notes.hasSurplus ? TIME_SHARE : 1)
     const task = 'compare the pinset with the IPFS node'
     this.#worker = new Worker({ task, logger: context.logger, retryMs: RETRY_MS, share }, (signal) =>
       this.#round(signal),

@@ -30,8 +30,8 @@ interface Ended {
   isFresh: boolean
 }
 
-/** Each change of the rows may end a lease. So the leases are looked at in at most this part of the time. */
-const SHARE = 0.25
+/** Each change of the rows may end a lease. So the leases are checked in at most this part of the time. */
+const TIME_SHARE = 0.25
 
 export class Uploads {
   readonly #context: UploadsContext
@@ -41,21 +41,21 @@ export class Uploads {
   /** The number of writes whose outcome is not known yet, by the key of their root. */
   readonly #writes = new Map<string, number>()
   readonly #ended = new Set<Ended>()
-  /** In a stream of changes, the worker rests until this time. As in `performance.now()`. */
-  #restsUntilMs = 0
+  /** In a stream of changes, the worker waits until this time. As in `performance.now()`. */
+  #batchesUntilMs = 0
   /** Resolved at the end of the next round that begins, or at the stop. */
-  #nextLook = Promise.withResolvers<void>()
+  #nextRound = Promise.withResolvers<void>()
 
   constructor(context: UploadsContext) {
     this.#context = context
     const { logger, pace } = context
     const minPauseMs = (): number => {
-      const restMs = pace.batchDelayMs()
-      this.#restsUntilMs = performance.now() + restMs
-      return restMs
+      const delayMs = pace.batchDelayMs()
+      this.#batchesUntilMs = performance.now() + delayMs
+      return delayMs
     }
-    const init = { task: 'end the leases of uploads', logger, share: () => SHARE, minPauseMs }
-    this.#worker = new Worker(init, (round) => this.#look(round))
+    const init = { task: 'end the leases of uploads', logger, share: () => TIME_SHARE, minPauseMs }
+    this.#worker = new Worker(init, (round) => this.#runRound(round))
   }
 
   async start(): Promise<void> {
@@ -66,7 +66,7 @@ export class Uploads {
   async stop(): Promise<void> {
     await this.#worker.stop()
     for (const { lease } of this.#ended) lease.abandon()
-    this.#nextLook.resolve()
+    this.#nextRound.resolve()
   }
 
   /** The number of roots that have only a lease. Perhaps no other peer has their content. */
@@ -95,8 +95,8 @@ export class Uploads {
       if (this.#context.stopping.aborted) return lease.abandon()
       this.#ended.add({ lease, roots: lease.roots, isFresh: true })
       this.#worker.wake()
-      const isGathering = this.#context.pace.batchDelayMs() > 0 || performance.now() < this.#restsUntilMs
-      if (!isGathering) await this.#nextLook.promise
+      const isBatching = this.#context.pace.batchDelayMs() > 0 || performance.now() < this.#batchesUntilMs
+      if (!isBatching) await this.#nextRound.promise
     }
   }
 
@@ -105,7 +105,7 @@ export class Uploads {
     if (this.#ended.size === 0) return
 
     this.#worker.wake()
-    await raceSignal(this.#nextLook.promise, signal)
+    await raceSignal(this.#nextRound.promise, signal)
   }
 
   /** A root of an upload is being pinned. Its lease stays until the outcome is known. */
@@ -124,9 +124,9 @@ export class Uploads {
       })
   }
 
-  async #look(signal: AbortSignal): Promise<number> {
-    const look = this.#nextLook
-    this.#nextLook = Promise.withResolvers()
+  async #runRound(signal: AbortSignal): Promise<number> {
+    const thisRound = this.#nextRound
+    this.#nextRound = Promise.withResolvers()
 
     try {
       const decided = [...this.#ended].filter(
@@ -134,7 +134,7 @@ export class Uploads {
       )
       if (decided.length > 0) await this.#release(decided, signal)
     } finally {
-      look.resolve()
+      thisRound.resolve()
     }
     return Infinity
   }

@@ -53,7 +53,7 @@ const CATCH_UP_AGAIN_MS = 30_000
 const UNFINISHED = new Set<PinStatus>(['pin_queued', 'pinning', 'pin_error', 'unpin_queued'])
 /** A write may wait for the collection, so a long queue of unpins must not hold it up. */
 const UNPINS_WAIT_MS = 3_000
-const UNPINS_LOOK_MS = 20
+const UNPINS_POLL_MS = 20
 
 export class PinsetRoots implements WantedRoots {
   readonly #context: RootsContext
@@ -209,7 +209,7 @@ export async function waitForUnpins({ jobs, store, watch }: UnpinWaitContext, si
   const canUnpin = (): boolean => jobs.hasCaughtUp && watch.error === null && store.failure === null
 
   while (!timeout.aborted && canUnpin() && (await store.hasUnpins())) {
-    await sleep(UNPINS_LOOK_MS, undefined, { signal })
+    await sleep(UNPINS_POLL_MS, undefined, { signal })
   }
 }
 

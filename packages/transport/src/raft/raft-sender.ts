@@ -20,7 +20,7 @@ import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
 const BACKOFF = { firstMs: 50, maxMs: 1_000 }
 const FAILURES_WORTH_A_WARNING = 4
 /** The first keep-alive follows a message after this part of an election timeout. Heartbeats come more often. */
-const FIRST_KEEP_ALIVE = 0.4
+const FIRST_KEEP_ALIVE_ELECTION_TIMEOUTS = 0.4
 /** The stream to a peer that is not a member ends after this many election timeouts without a message. */
 const IDLE_ELECTION_TIMEOUTS = 4
 
@@ -56,7 +56,7 @@ export class RaftSender {
   #notBeforeMs = 0
   #lastMessageMs = performance.now()
   /** A keep-alive has followed the last message. So the other peer expects long pauses. */
-  #isResting = false
+  #isIdle = false
 
   constructor(context: ProtocolContext, peer: PeerId, onUnreachable: () => void) {
     this.#context = context
@@ -71,7 +71,7 @@ export class RaftSender {
 
   send(frame: Uint8Array, order: FrameOrder): void {
     this.#lastMessageMs = performance.now()
-    this.#isResting = false
+    this.#isIdle = false
 
     if (this.#state.kind === 'open') {
       if (!this.#state.frames.send(frame, order)) this.#overflowed()
@@ -135,9 +135,9 @@ export class RaftSender {
       // A relay carries the reports of many members, so they are rarer there.
       if (connection.relay === null || nowMs - (this.#report?.sentMs ?? 0) >= keepAliveMs) this.#sendReport(frames)
 
-      const pauseMs = this.#isResting ? keepAliveMs : FIRST_KEEP_ALIVE * electionTimeoutMs
+      const pauseMs = this.#isIdle ? keepAliveMs : FIRST_KEEP_ALIVE_ELECTION_TIMEOUTS * electionTimeoutMs
       if (nowMs - frames.lastSentMs >= pauseMs && frames.queuedBytes === 0) {
-        this.#isResting = frames.send(KEEP_ALIVE_FRAME)
+        this.#isIdle = frames.send(KEEP_ALIVE_FRAME)
       }
     } else if (nowMs - this.#lastMessageMs > IDLE_ELECTION_TIMEOUTS * electionTimeoutMs) {
       this.#state = { kind: 'idle' }

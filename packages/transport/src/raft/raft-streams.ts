@@ -25,14 +25,14 @@ const SILENT_ELECTION_TIMEOUTS = 10
 /** The keep-alive frames that a peer sends to all members together, in one election timeout. */
 const KEEP_ALIVES = 3
 /** The longest pause between two keep-alive frames, in election timeouts. */
-const MAX_KEEP_ALIVE_PAUSE = 4
+const MAX_KEEP_ALIVE_PAUSE_ELECTION_TIMEOUTS = 4
 
 interface Inbound {
   readonly frames: FrameStream
   readonly connection: Connection
   readonly hello: Hello
   /** The last frame was no message, so the next one may take `#keepAliveMs`. */
-  isResting: boolean
+  isIdle: boolean
 }
 
 export class RaftStreams {
@@ -100,7 +100,7 @@ export class RaftStreams {
 
   /** The part of the silence of this peer that is only the pause between its keep-alive frames. */
   graceMs(peer: PeerId): number {
-    return this.#inbound.get(peer)?.isResting === true ? this.#keepAliveMs : 0
+    return this.#inbound.get(peer)?.isIdle === true ? this.#keepAliveMs : 0
   }
 
   connectionChanged(peer: PeerId, connection: Connection | null): void {
@@ -132,7 +132,7 @@ export class RaftStreams {
     frames.allowFrames(this.#context.limits.maxFrameBytes)
 
     this.#inbound.get(other.peer)?.frames.abort(new Error('a newer stream has taken its place'))
-    const inbound: Inbound = { frames, connection, hello: other.hello, isResting: false }
+    const inbound: Inbound = { frames, connection, hello: other.hello, isIdle: false }
     this.#inbound.set(other.peer, inbound)
 
     this.#context.connections.raftStreamOn(connection)
@@ -163,7 +163,7 @@ export class RaftStreams {
     }
 
     connections.heard(peer)
-    inbound.isResting = message === null
+    inbound.isIdle = message === null
     if (message !== null) this.#handler.onMessage(message)
   }
 
@@ -198,7 +198,7 @@ export class RaftStreams {
     const nowMs = performance.now()
     const { electionTimeoutMs, connections, limits } = this.#context
     const others = connections.dialer.wanted().length
-    this.#keepAliveMs = electionTimeoutMs * Math.min(others / KEEP_ALIVES, MAX_KEEP_ALIVE_PAUSE)
+    this.#keepAliveMs = electionTimeoutMs * Math.min(others / KEEP_ALIVES, MAX_KEEP_ALIVE_PAUSE_ELECTION_TIMEOUTS)
 
     for (const [peer, sender] of this.#senders) {
       sender.tick(nowMs, this.#keepAliveMs)

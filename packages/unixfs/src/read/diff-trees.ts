@@ -10,7 +10,7 @@ import { decodePart, readFile } from './read-file.ts'
 
 const READ_AHEAD = 32
 /** No operating system accepts a longer path. A hostile folder can have any depth. */
-const MAX_PATH = 4096
+const MAX_PATH_LENGTH = 4096
 
 /** A file or directory, and the source of its blocks. */
 export interface Tree {
@@ -45,7 +45,8 @@ export async function* diffTrees(before: Tree, after: Tree): AsyncGenerator<Diff
 }
 
 async function* diffEntries(path: string, [a, b]: Pair<Entry>, limit: ExpansionLimit): AsyncGenerator<Difference> {
-  if (path.length > MAX_PATH) throw new UnixfsError(`the folder has a path of more than ${MAX_PATH} characters`)
+  if (path.length > MAX_PATH_LENGTH)
+    throw new UnixfsError(`the folder has a path of more than ${MAX_PATH_LENGTH} characters`)
   if (a !== undefined && b !== undefined && a.node.kind !== b.node.kind) {
     yield* diffEntries(path, [a, undefined], limit)
     return yield* diffEntries(path, [undefined, b], limit)

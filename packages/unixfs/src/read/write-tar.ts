@@ -14,7 +14,7 @@ const MAX_HEADER_BYTES = 8 ** 11 - 1
 /** In January 2038. The tar library writes later dates wrongly, and also dates before 1970. */
 const MAX_HEADER_SECONDS = 2 ** 31 - 1
 /** No operating system accepts a longer path. A hostile folder can have any depth. */
-const MAX_PATH = 4096
+const MAX_PATH_LENGTH = 4096
 
 /** An entry of a directory, or a shard with more entries of the directory at `path`. */
 interface Step {
@@ -48,8 +48,10 @@ async function* entriesOf(getBlock: GetBlock, root: Step, limit: ExpansionLimit)
   for (let next = await walk.next(); next !== undefined; next = await walk.next()) {
     const { cid, path, isShard = false, danger } = next.step
     if (danger !== undefined) throw new UnixfsError(danger)
-    if (path.length > MAX_PATH) {
-      throw new UnixfsError(`the folder has a path of more than ${MAX_PATH} characters, which cannot be unpacked`)
+    if (path.length > MAX_PATH_LENGTH) {
+      throw new UnixfsError(
+        `the folder has a path of more than ${MAX_PATH_LENGTH} characters, which cannot be unpacked`,
+      )
     }
 
     const node = (isShard ? decodeShard : decodeNode)(cid, next.block)
