@@ -32,10 +32,12 @@ interface NewDomain extends Domain {
   readonly allowSecrets?: boolean | undefined
 }
 
-export class Domains {
-  readonly #peer: PeerParts
+type DomainsComponents = Pick<PeerParts, 'cluster' | 'consensus' | 'despiteHold' | 'gate' | 'served'>
 
-  constructor(peer: PeerParts) {
+export class Domains {
+  readonly #peer: DomainsComponents
+
+  constructor(peer: DomainsComponents) {
     this.#peer = peer
   }
 

@@ -29,7 +29,11 @@ export function listGateways({ source, origins }: Addresses): string[] {
 }
 
 /** Returns the path to which the followed name points now, and its verified records. */
-export function resolveSource({ ipfs }: PeerParts, follow: Addresses, options: ResolveOptions): Promise<ResolvedName> {
+export function resolveSource(
+  { ipfs }: Pick<PeerParts, 'ipfs'>,
+  follow: Addresses,
+  options: ResolveOptions,
+): Promise<ResolvedName> {
   const { path = '' } = parseContentAddress(withoutQuery(follow.source)) ?? {}
   return ipfs.resolveName(path, { ...options, origins: listGateways(follow), allowsPrivate: true })
 }

@@ -30,7 +30,10 @@ export function versionsOf({ name, isPublicList }: Pick<StoredFollow, 'name' | '
  * Returns the proof of the served version. While a volunteer still records the pins of this version, it returns the
  * proof of the previous version.
  */
-export async function findProof({ consensus, served }: PeerParts, follow: StoredFollow): Promise<Proof | undefined> {
+export async function findProof(
+  { consensus, served }: Pick<PeerParts, 'consensus' | 'served'>,
+  follow: StoredFollow,
+): Promise<Proof | undefined> {
   const name = versionsOf(follow)
   const [versions, choice] = await Promise.all([served.candidates(name), served.choose(name)])
   const at = versions.findIndex(({ cid }) => cid.equals(choice.served?.cid))

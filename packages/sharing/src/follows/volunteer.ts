@@ -71,7 +71,7 @@ export class Volunteer {
   #plan: Plan | undefined
   #nextPollMs = 0
 
-  constructor(peer: PeerParts, name: string) {
+  constructor(peer: Pick<PeerParts, 'cluster' | 'consensus'>, name: string) {
     this.#versions = new ListVersions(peer, name)
   }
 

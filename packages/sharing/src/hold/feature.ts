@@ -39,7 +39,7 @@ export const HOLD_FEATURE: Feature = {
   },
 }
 
-function createReminder({ consensus, logger }: PeerParts): Worker {
+function createReminder({ consensus, logger }: Pick<PeerParts, 'consensus' | 'logger'>): Worker {
   return new Worker({ task: 'report the hold', logger }, async (signal) => {
     await consensus.ready({ signal })
     if (!consensus.isOnHold()) return Infinity

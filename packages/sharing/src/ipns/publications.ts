@@ -18,12 +18,14 @@ import { createKey, keyToName } from './keys.ts'
 import { PUBLICATION_EXTENSION, PUBLICATION_LIMITS, PUBLICATIONS, type StoredPublication } from './publication-table.ts'
 import type { Publisher } from './publisher.ts'
 
+type PublicationsComponents = Pick<PeerParts, 'cluster' | 'consensus' | 'despiteHold' | 'gate'>
+
 /** The writes throw the same errors as `PinLog.logPin`. */
 export class Publications {
-  readonly #peer: PeerParts
+  readonly #peer: PublicationsComponents
   readonly #publisher: Publisher
 
-  constructor(peer: PeerParts, publisher: Publisher) {
+  constructor(peer: PublicationsComponents, publisher: Publisher) {
     this.#peer = peer
     this.#publisher = publisher
   }

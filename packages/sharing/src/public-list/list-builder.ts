@@ -54,10 +54,12 @@ const STREAM_PAUSE_MS = 300_000
 const RETRY_MS = 10_000
 const ROUND_MS = 500
 
+type ListBuilderComponents = Pick<PeerParts, 'cluster' | 'consensus' | 'logger' | 'peerId' | 'tracker'>
+
 export class ListBuilder implements Startable {
   /** Why the last update has failed, if it has. */
   problem: string | undefined
-  readonly #peer: PeerParts
+  readonly #peer: ListBuilderComponents
   readonly #worker: Worker
   readonly #versions: ListVersions
   /** The CIDs that may have changed since `#version`. */
@@ -68,7 +70,7 @@ export class ListBuilder implements Startable {
   #dueMs = performance.now()
 
   /** @param isPublished - the builder works only while this is true. */
-  constructor(peer: PeerParts, isPublished: () => boolean) {
+  constructor(peer: ListBuilderComponents, isPublished: () => boolean) {
     this.#peer = peer
     this.#versions = new ListVersions(peer, LIST_NAME)
 

@@ -66,7 +66,7 @@ interface ShardPlan {
  * @throws {NoSpaceError} with `needsRoom`, when the copies do not fit. Nothing is stored then.
  */
 export async function keepShards(
-  context: PoolContext,
+  context: Pick<PoolContext, 'consensus' | 'content' | 'members' | 'privateContent' | 'reports'>,
   cut: Cut,
   packing: Packing,
   options: UploadOptions & TopOptions,
@@ -106,7 +106,10 @@ export function sizeOf({ pieces, top }: Cut): number {
  * An upload is admitted by its new bytes. But a changed shard needs more if it leaves a full member: its new peer
  * stores the old blocks again. Smaller shards repeat fewer blocks, and fill the disks better.
  */
-function needsSmallerShards({ content, members }: PoolContext, { cut, plan, units }: ShardPlan): boolean {
+function needsSmallerShards(
+  { content, members }: Pick<PoolContext, 'content' | 'members'>,
+  { cut, plan, units }: ShardPlan,
+): boolean {
   if (isRefused(plan)) return plan.kind === 'lacks-room'
 
   const usable = [members.self, ...content.listReachable()].filter((peerId) => plan.writers.includes(peerId))
@@ -120,7 +123,7 @@ function needsSmallerShards({ content, members }: PoolContext, { cut, plan, unit
 }
 
 async function planShards(
-  context: PoolContext,
+  context: Pick<PoolContext, 'consensus' | 'content' | 'members'>,
   cut: Cut,
   { copies, maxCopies, maxPieceBytes, earlier, needsRoom }: Packing,
   options: UploadOptions,
@@ -147,7 +150,7 @@ async function planShards(
 }
 
 async function leaseShards(
-  context: PoolContext,
+  context: Pick<PoolContext, 'content' | 'members' | 'privateContent' | 'reports'>,
   { cut, top, below, units, plan }: ShardPlan,
   options: UploadOptions & TopOptions,
 ): Promise<StoredContent> {
@@ -201,7 +204,7 @@ async function leaseShards(
 
 /** Whether this member would delete blocks without a pin to store these bytes. */
 async function wouldReclaim(
-  { reports }: PoolContext,
+  { reports }: Pick<PoolContext, 'reports'>,
   peerId: PeerId,
   bytes: number,
   { signal }: AbortOptions,

@@ -8,7 +8,7 @@ import type { UploadOptions } from '../members/pool-members.ts'
 
 /** Repeats `place` whenever a further member has failed. Its next plan leaves this member out. */
 export async function avoidFailures<Result>(
-  { members }: PoolContext,
+  { members }: Pick<PoolContext, 'members'>,
   { uploadId }: UploadOptions,
   place: () => Promise<Result>,
 ): Promise<Result> {
@@ -24,7 +24,7 @@ export async function avoidFailures<Result>(
 }
 
 export async function followWholePlan(
-  context: PoolContext,
+  context: Pick<PoolContext, 'content' | 'members'>,
   unit: PlannedUnit,
   plan: Plan,
   options: UploadOptions,
@@ -35,7 +35,7 @@ export async function followWholePlan(
 
 /** The first holder gathers what it lacks. */
 export async function keepWhole(
-  { members }: PoolContext,
+  { members }: Pick<PoolContext, 'members'>,
   root: CID,
   holders: readonly PeerId[],
   options: UploadOptions,
@@ -50,7 +50,7 @@ export async function keepWhole(
 
 /** The members that could protect the unit until its pin. The first one has to gather the fewest bytes. */
 export function orderHolders(
-  { content, members }: PoolContext,
+  { content, members }: Pick<PoolContext, 'content' | 'members'>,
   { related, parts }: PlannedUnit,
   plan: Plan,
   at = 0,

@@ -99,13 +99,17 @@ function sharesMoreElsewhere(holders: readonly PeerId[], parts: PlannedUnit['par
 }
 
 /** Whether the running members together have the whole DAG. */
-export async function hasAllBlocks(context: PoolContext, root: CID, options: AbortOptions): Promise<boolean> {
+export async function hasAllBlocks(
+  context: Pick<PoolContext, 'content' | 'members' | 'survey'>,
+  root: CID,
+  options: AbortOptions,
+): Promise<boolean> {
   return (await findPieces(context, root, options))?.every(({ holders }) => holders.length > 0) === true
 }
 
 /** The largest parts of a DAG that members have whole, and the missing parts. Undefined if the root is missing. */
 export async function findPieces(
-  context: PoolContext,
+  context: Pick<PoolContext, 'content' | 'members' | 'survey'>,
   root: CID,
   options: AbortOptions,
 ): Promise<Cut['pieces'] | undefined> {
@@ -120,7 +124,7 @@ export async function findPieces(
  * @returns undefined if the root is missing.
  */
 async function cutStored(
-  { content, members, survey }: PoolContext,
+  { content, members, survey }: Pick<PoolContext, 'content' | 'members' | 'survey'>,
   root: CID,
   { copies, maxPieceBytes, earlier }: Pick<PlacementPolicy, 'copies'> & Pick<CutOptions, 'earlier' | 'maxPieceBytes'>,
   options: AbortOptions,

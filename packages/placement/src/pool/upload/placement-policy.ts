@@ -22,7 +22,7 @@ import { findVersions, type PoolContext, wantsShards, type PlacementPolicy } fro
  * @throws {RefusedError} when the upload names peers, but all peers would keep it.
  */
 export async function findPlacementPolicy(
-  { consensus }: PoolContext,
+  { consensus }: Pick<PoolContext, 'consensus'>,
   { pin = {}, shardBytes, signal }: ImportOptions,
 ): Promise<PlacementPolicy | undefined> {
   const { members, replaced } = consensus.peers().membership
