@@ -56,7 +56,7 @@ export class RaftSender {
   #notBeforeMs = 0
   #lastMessageMs = performance.now()
   /** A keep-alive has followed the last message. So the other peer expects long pauses. */
-  #isIdle = false
+  #isKeptAlive = false
 
   constructor(context: ProtocolContext, peer: PeerId, onUnreachable: () => void) {
     this.#context = context
@@ -71,7 +71,7 @@ export class RaftSender {
 
   send(frame: Uint8Array, order: FrameOrder): void {
     this.#lastMessageMs = performance.now()
-    this.#isIdle = false
+    this.#isKeptAlive = false
 
     if (this.#state.kind === 'open') {
       if (!this.#state.frames.send(frame, order)) this.#overflowed()
@@ -135,9 +135,9 @@ export class RaftSender {
       // A relay carries the reports of many members, so they are rarer there.
       if (connection.relay === null || nowMs - (this.#report?.sentMs ?? 0) >= keepAliveMs) this.#sendReport(frames)
 
-      const pauseMs = this.#isIdle ? keepAliveMs : FIRST_KEEP_ALIVE_ELECTION_TIMEOUTS * electionTimeoutMs
+      const pauseMs = this.#isKeptAlive ? keepAliveMs : FIRST_KEEP_ALIVE_ELECTION_TIMEOUTS * electionTimeoutMs
       if (nowMs - frames.lastSentMs >= pauseMs && frames.queuedBytes === 0) {
-        this.#isIdle = frames.send(KEEP_ALIVE_FRAME)
+        this.#isKeptAlive = frames.send(KEEP_ALIVE_FRAME)
       }
     } else if (nowMs - this.#lastMessageMs > IDLE_ELECTION_TIMEOUTS * electionTimeoutMs) {
       this.#state = { kind: 'idle' }

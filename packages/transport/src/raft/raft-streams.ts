@@ -32,7 +32,7 @@ interface Inbound {
   readonly connection: Connection
   readonly hello: Hello
   /** The last frame was no message, so the next one may take `#keepAliveMs`. */
-  isIdle: boolean
+  isKeptAlive: boolean
 }
 
 export class RaftStreams {
@@ -100,7 +100,7 @@ export class RaftStreams {
 
   /** The part of the silence of this peer that is only the pause between its keep-alive frames. */
   graceMs(peer: PeerId): number {
-    return this.#inbound.get(peer)?.isIdle === true ? this.#keepAliveMs : 0
+    return this.#inbound.get(peer)?.isKeptAlive === true ? this.#keepAliveMs : 0
   }
 
   connectionChanged(peer: PeerId, connection: Connection | null): void {
@@ -132,7 +132,7 @@ export class RaftStreams {
     frames.allowFrames(this.#context.limits.maxFrameBytes)
 
     this.#inbound.get(other.peer)?.frames.abort(new Error('a newer stream has taken its place'))
-    const inbound: Inbound = { frames, connection, hello: other.hello, isIdle: false }
+    const inbound: Inbound = { frames, connection, hello: other.hello, isKeptAlive: false }
     this.#inbound.set(other.peer, inbound)
 
     this.#context.connections.raftStreamOn(connection)
@@ -163,7 +163,7 @@ export class RaftStreams {
     }
 
     connections.heard(peer)
-    inbound.isIdle = message === null
+    inbound.isKeptAlive = message === null
     if (message !== null) this.#handler.onMessage(message)
   }
 
