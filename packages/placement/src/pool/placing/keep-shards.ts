@@ -66,7 +66,7 @@ interface ShardPlan {
  * @throws {NoSpaceError} with `needsRoom`, when the copies do not fit. Nothing is stored then.
  */
 export async function keepShards(
-  context: Pick<PoolContext, 'consensus' | 'content' | 'members' | 'privateContent' | 'reports'>,
+  context: Pick<PoolContext, 'consensus' | 'content' | 'members' | 'privateContent' | 'reports' | 'rpc'>,
   cut: Cut,
   packing: Packing,
   options: UploadOptions & TopOptions,
@@ -123,7 +123,7 @@ function needsSmallerShards(
 }
 
 async function planShards(
-  context: Pick<PoolContext, 'consensus' | 'content' | 'members'>,
+  context: Pick<PoolContext, 'consensus' | 'members' | 'rpc'>,
   cut: Cut,
   { copies, maxCopies, maxPieceBytes, earlier, needsRoom }: Packing,
   options: UploadOptions,

@@ -108,7 +108,7 @@ async function placeOnce(
 
 /** @throws {NoSpaceError} when the named peers of a new version lack room for its new blocks. */
 export async function checkNamedRoom(
-  context: Pick<PoolContext, 'consensus' | 'content' | 'members'>,
+  context: Pick<PoolContext, 'consensus' | 'content' | 'members' | 'rpc'>,
   root: CID,
   { copies, previous, userAllocations }: PlacementPolicy,
   options: UploadOptions,
@@ -135,7 +135,7 @@ export async function checkNamedRoom(
 
 /** Cuts the content only if no member can compare all of it with the previous version. */
 async function measureWhole(
-  context: Pick<PoolContext, 'consensus' | 'members'>,
+  context: Pick<PoolContext, 'consensus' | 'members' | 'rpc'>,
   root: CID,
   {
     pin,
