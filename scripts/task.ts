@@ -7,7 +7,6 @@ const PUBLISHED_PACKAGES = [
   'pinset',
   '@pinset/client',
   '@pinset/consensus',
-  '@pinset/dag',
   '@pinset/resources',
   '@pinset/endpoints',
   '@pinset/interface',
