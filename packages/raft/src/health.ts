@@ -68,8 +68,9 @@ export function healthOf(core: Core, progress: Progress): Health {
   if (!isHeard(core, progress)) return 'silent'
   if (progress.flow.kind === 'snapshot') return 'behind'
   if (isStalled(core, progress.wait)) return 'stalled'
-  if (core.now - (progress.upToDateTick ?? progress.sinceTick) >= allowedTicks(core, BEHIND_AFTER_ELECTION_TIMEOUTS))
+  if (core.now - (progress.upToDateTick ?? progress.sinceTick) >= allowedTicks(core, BEHIND_AFTER_ELECTION_TIMEOUTS)) {
     return 'behind'
+  }
 
   const isRoundShort = core.now - progress.round.tick < allowedTicks(core, 1)
   return isRoundShort && progress.upToDateTick !== undefined ? 'caught-up' : 'unknown'
@@ -98,8 +99,9 @@ export function hasWorkingState(core: Core): boolean {
 
 /** The work of this node that takes too long. */
 export function findOverdue(core: Core): 'write' | 'apply' | null {
-  if (core.writeWait.ticks >= Math.min(allowedTicks(core, BEHIND_AFTER_ELECTION_TIMEOUTS), stalledTicks(core)))
+  if (core.writeWait.ticks >= Math.min(allowedTicks(core, BEHIND_AFTER_ELECTION_TIMEOUTS), stalledTicks(core))) {
     return 'write'
+  }
   return isStalled(core, core.applyWait) ? 'apply' : null
 }
 
