@@ -63,14 +63,15 @@ describe('pinset follow', () => {
     let record: Uint8Array | number = first.record
     let hasContent = true
     // A second slow poll with the same problem would get a pause of over a minute. So it waits for the next record.
-    let nextRecord: PromiseWithResolvers<void> | undefined
+    const nextRecord = Promise.withResolvers<void>()
+    let hasMissedContent = false
     using source = await serve(async ({ pathname, search }, _request, response) => {
       if (pathname.startsWith('/ipfs/')) {
         if (hasContent) return await (await fetch(gateway + pathname + search)).bytes()
-        if (record === second.record) nextRecord ??= Promise.withResolvers()
+        hasMissedContent = true
         return 404
       }
-      await nextRecord?.promise
+      if (hasMissedContent) await nextRecord.promise
       response.setHeader('content-type', 'application/vnd.ipfs.ipns-record')
       return record
     })
@@ -88,7 +89,7 @@ describe('pinset follow', () => {
     expect(await versions()).toEqual([first.cid])
 
     record = 502
-    nextRecord?.resolve()
+    nextRecord.resolve()
     const { lastSuccessMs } = await untilFollow('site', ({ problem }) => problem.includes('status 502'))
     const old = await cluster.leader()
     await old.kill()

@@ -179,8 +179,9 @@ class BlockReader {
   async #rest(): Promise<void> {
     const { signal, isInBackground = false } = this.#options
     signal?.throwIfAborted()
-    if (isInBackground)
+    if (isInBackground) {
       await sleep((performance.now() - this.#windowReadMs) * PAUSE_FACTOR, undefined, { signal, ref: false })
+    }
     this.#windowReadMs = performance.now()
   }
 

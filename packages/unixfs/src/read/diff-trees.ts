@@ -45,8 +45,9 @@ export async function* diffTrees(before: Tree, after: Tree): AsyncGenerator<Diff
 }
 
 async function* diffEntries(path: string, [a, b]: Pair<Entry>, limit: ExpansionLimit): AsyncGenerator<Difference> {
-  if (path.length > MAX_PATH_LENGTH)
+  if (path.length > MAX_PATH_LENGTH) {
     throw new UnixfsError(`the folder has a path of more than ${MAX_PATH_LENGTH} characters`)
+  }
   if (a !== undefined && b !== undefined && a.node.kind !== b.node.kind) {
     yield* diffEntries(path, [a, undefined], limit)
     return yield* diffEntries(path, [undefined, b], limit)
