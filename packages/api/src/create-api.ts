@@ -42,7 +42,8 @@ interface RestComponents extends ApiComponents {
  *
  * @throws {InvalidRequestError} when the TLS certificate cannot be used.
  */
-export function createApi({ featureRoutes = [], ...components }: RestComponents, init?: ApiInit): Api {
+export function createApi(components: RestComponents, init?: ApiInit): Api {
+  const { cluster, featureRoutes = [], logger, onResponse } = components
   const tables = [CORE_REST, ...featureRoutes.map(({ table }) => table)]
   checkRouteNames(tables)
 
@@ -53,5 +54,5 @@ export function createApi({ featureRoutes = [], ...components }: RestComponents,
     rewriteUrl: rewriteWebsiteUrl,
     failure: ({ status, message }) => ({ status, json: { code: status, message } }),
   }
-  return createServer(definition, components, init)
+  return createServer(definition, { cluster, logger, onResponse }, init)
 }

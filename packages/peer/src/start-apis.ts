@@ -33,7 +33,7 @@ export interface ApiUrls {
 type ListenOptions = Pick<PeerOptions, 'directory' | 'config' | 'logger'> & { readonly owned: Owned }
 type StartOptions = ListenOptions & { readonly peer: Peer }
 
-const CREATE = { api: createApi, ipfsProxy: createIpfsProxy, pinningService: createPinningService }
+type UserApiName = Exclude<ApiName, 'gateway'>
 
 /**
  * @returns `local`: the URLs for programs on this machine. `api`: the URL of the API for all others, if they can reach
@@ -50,17 +50,24 @@ export async function startApis(options: StartOptions): Promise<{ readonly api: 
     linkUrl: () => config.api.linkUrl?.replace(/\/+$/u, '') ?? peer.gateway.url ?? '',
   }
 
-  const create = (name: keyof typeof CREATE, init: ApiInit): Api => {
+  const create = (name: UserApiName, init: ApiInit): Api => {
     const onResponse: ApiComponents['onResponse'] = (request) => peer.counters.responded(name, request)
-    const page = name === 'api' && { page: pageDirectory }
     const { cluster, ipfs, features } = peer
-    return CREATE[name](
-      { cluster, ipfs, featureRoutes: features.routes, logger, onResponse },
-      { ...common, ...page, ...init },
-    )
+    const settings = { ...common, ...init }
+    switch (name) {
+      case 'api':
+        return createApi(
+          { cluster, featureRoutes: features.routes, logger, onResponse },
+          { ...settings, page: pageDirectory },
+        )
+      case 'ipfsProxy':
+        return createIpfsProxy({ cluster, ipfs, logger, onResponse }, settings)
+      case 'pinningService':
+        return createPinningService({ cluster, logger, onResponse }, settings)
+    }
   }
 
-  const start = async (name: keyof typeof CREATE, address: string): Promise<string> => {
+  const start = async (name: UserApiName, address: string): Promise<string> => {
     const { host, port: wanted } = apiAddress(address)
     const tls = findTlsFiles(options, host)
     const url = await listenOn(options, name, wanted, (port) => create(name, { host, port, tls }))

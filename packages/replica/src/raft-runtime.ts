@@ -243,7 +243,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
           failed: (cause) => this.driver.halt(cause),
         },
       },
-      { ...this.limits, maxBusyMs: this.timing.heartbeatMs / 10, baseIndex: boot.base.index },
+      { limits: this.limits, maxBusyMs: this.timing.heartbeatMs / 10, baseIndex: boot.base.index },
     )
 
     this.#startByMs = clock.nowMs() + BEHIND_AFTER_ELECTION_TIMEOUTS * this.timing.electionTimeoutMs

@@ -220,8 +220,18 @@ async function openDatabases(context: OpenContext, setAside: string | null): Pro
       storageId: roots.identity.storageId,
       stateNumber,
     })
-    const parts = { logStore, log, stateStore: state.store, meta }
-    return new PeerStorage({ environment, clusterFile, setAside, stateDamage, wasDiverged, failStop, ...parts })
+    return new PeerStorage({
+      environment,
+      clusterFile,
+      setAside,
+      stateDamage,
+      wasDiverged,
+      failStop,
+      logStore,
+      log,
+      stateStore: state.store,
+      meta,
+    })
   } catch (err) {
     await Promise.allSettled([logStore.close(), state?.store.close()])
     throw err
@@ -305,8 +315,16 @@ async function openReadOnly(
   // Whoever goes on with this state has lost confirmed entries, so this must be another database.
   const log = logOfState(mayReplace ? file : { ...file, storageId: newStorageId() }, number, meta)
   // The log is never read, so any open database can take its place.
-  const stores = { logStore: store, stateStore: store }
-  return new PeerStorage({ environment, clusterFile, setAside: null, failStop, log, meta, ...stores })
+  return new PeerStorage({
+    environment,
+    clusterFile,
+    setAside: null,
+    failStop,
+    logStore: store,
+    log,
+    stateStore: store,
+    meta,
+  })
 }
 
 /** Compares applied indexes. The state with the highest number may be an old snapshot that this peer has never used. */

@@ -76,10 +76,16 @@ export class PinTracker implements Startable {
       this.uploads.rowsChanged()
       cursor.wake()
     }
+    const { retryDelayMs, maxRetryDelayMs, reportTurnMs } = settings
     const store: CopyStore = new CopyStore({
       directory: settings.directory,
       onChange: wake,
-      pauses: { ...settings, maxBackoffFactor: components.ipfs.policy.maxBackoffFactor },
+      pauses: {
+        retryDelayMs,
+        maxRetryDelayMs,
+        reportTurnMs,
+        maxBackoffFactor: components.ipfs.policy.maxBackoffFactor,
+      },
       onTransition: (cid, before, after) => {
         this.#parts.jobs.announce(cid, before, after)
         this.#parts.ownReports.observe(before, after)

@@ -50,7 +50,14 @@ declare module 'fastify' {
  */
 export const SCOPE_WITHOUT_TOKEN: Scope = 'pin'
 
-type Options = ApiSettings & { readonly cluster: Cluster }
+interface PluginOptions {
+  readonly cluster: Cluster
+  readonly settings: ApiSettings
+}
+
+interface Options extends Pick<ApiSettings, 'hostNames' | 'requireLogin'> {
+  readonly cluster: Cluster
+}
 
 /** Throws if a running request would be refused now. The check does not count as a new request. */
 type Recheck = () => unknown
@@ -60,11 +67,11 @@ type Recheck = () => unknown
  *
  * A request that may take any time is checked again every `heartbeatMs`, so it ends when its user is removed.
  */
-export const authentication = fastifyPlugin<Options>(async (app, given) => {
-  const options = {
-    ...given,
-    requireLogin: given.requireLogin || !isLoopback(given.host),
-    hostNames: given.hostNames.map((name) => name.toLowerCase()),
+export const authentication = fastifyPlugin<PluginOptions>(async (app, { cluster, settings }) => {
+  const options: Options = {
+    cluster,
+    requireLogin: settings.requireLogin || !isLoopback(settings.host),
+    hostNames: settings.hostNames.map((name) => name.toLowerCase()),
   }
 
   app.decorateRequest('user', null)
@@ -75,7 +82,7 @@ export const authentication = fastifyPlugin<Options>(async (app, given) => {
     const { scope = 'read', deadline = 'default' } = request.route ?? {}
     const admitted = (recheck?: Recheck): void => {
       if (recheck !== undefined && deadline !== 'default') {
-        const timer = setInterval(() => abortIfRefused(request, recheck), options.heartbeatMs)
+        const timer = setInterval(() => abortIfRefused(request, recheck), settings.heartbeatMs)
         reply.onClose(() => clearInterval(timer))
       }
       done()

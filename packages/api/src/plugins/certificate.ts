@@ -6,6 +6,11 @@ import { createSecureContext, type SecureContextOptions, type Server } from 'nod
 
 import type { ApiSettings, TlsFiles } from '../api-init.ts'
 
+interface Options {
+  readonly logger: Logger
+  readonly settings: ApiSettings
+}
+
 /**
  * Returns the contents of the two files.
  *
@@ -25,8 +30,8 @@ export function readCertificate({ cert, key }: TlsFiles): SecureContextOptions {
 }
 
 /** Reads the files of `tls` again when one of them has changed. It checks them every `certificateCheckMs`. */
-export const certificateReload = fastifyPlugin<ApiSettings & { readonly logger: Logger }>(async (app, options) => {
-  const { tls, certificateCheckMs: interval, logger } = options
+export const certificateReload = fastifyPlugin<Options>(async (app, { logger, settings }) => {
+  const { tls, certificateCheckMs: interval } = settings
   if (tls === null) return
 
   const server = app.server as unknown as Server

@@ -2,21 +2,23 @@ import { fastifyPlugin } from 'fastify-plugin'
 
 import type { FinishedRequest } from '../endpoint.ts'
 
-/** Reports each finished request to `onResponse`. */
-export const metrics = fastifyPlugin<{ readonly onResponse?: (request: FinishedRequest) => void }>(
-  async (app, { onResponse }) => {
-    if (onResponse === undefined) return
+interface Options {
+  readonly onResponse: ((request: FinishedRequest) => void) | undefined
+}
 
-    app.addHook('onRequest', ({ route }, reply, done) => {
-      const startMs = performance.now()
-      reply.onClose(() =>
-        onResponse({
-          endpoint: route === undefined ? 'none' : `${route.method} ${route.path}`,
-          status: reply.raw.headersSent ? reply.statusCode : 499,
-          durationMs: (route?.deadline ?? 'default') === 'default' ? performance.now() - startMs : null,
-        }),
-      )
-      done()
-    })
-  },
-)
+/** Reports each finished request to `onResponse`. */
+export const metrics = fastifyPlugin<Options>(async (app, { onResponse }) => {
+  if (onResponse === undefined) return
+
+  app.addHook('onRequest', ({ route }, reply, done) => {
+    const startMs = performance.now()
+    reply.onClose(() =>
+      onResponse({
+        endpoint: route === undefined ? 'none' : `${route.method} ${route.path}`,
+        status: reply.raw.headersSent ? reply.statusCode : 499,
+        durationMs: (route?.deadline ?? 'default') === 'default' ? performance.now() - startMs : null,
+      }),
+    )
+    done()
+  })
+})

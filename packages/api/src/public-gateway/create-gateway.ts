@@ -74,8 +74,7 @@ const METHODS = ['GET', 'HEAD', 'OPTIONS']
 /** Creates the server of the setting `api.gateway`. It listens after `start()`, without TLS. */
 export function createGateway(components: GatewayComponents, { hosts = [], ...init }: GatewayInit = {}): Api {
   const settings = { ...DEFAULTS, ...init }
-  const options = { ...settings, ...components }
-  const { logger, uploadLimit } = components
+  const { logger, onResponse, uploadLimit } = components
   const subdomainHosts = ['localhost', ...hosts.map((host) => host.toLowerCase())]
   const policy = { isPublic: true, maxHeapBytes: init.maxHeapBytes, denylist: components.denylist }
   const downloads = new DownloadLimit(settings.maxConcurrentFiles)
@@ -110,12 +109,12 @@ export function createGateway(components: GatewayComponents, { hosts = [], ...in
 
   app.removeAllContentTypeParsers()
   app.register(requestContext)
-  app.register(metrics, options)
+  app.register(metrics, { onResponse })
   app.addHook('onRequest', (request, _reply, done) => {
     request.caller = visitorCaller(request.raw)
     done()
   })
-  for (const plugin of [connections, lifetime, concurrencyLimits, slowReaders]) app.register(plugin, options)
+  for (const plugin of [connections, lifetime, concurrencyLimits, slowReaders]) app.register(plugin, settings)
 
   app.route({
     method: METHODS,

@@ -11,7 +11,7 @@ export interface ApiComponents {
   readonly cluster: Cluster
   readonly logger: Logger
   /** Called after each response, and when a client disconnects before its response. */
-  readonly onResponse?: (request: FinishedRequest) => void
+  readonly onResponse?: ((request: FinishedRequest) => void) | undefined
 }
 
 /** An HTTP API on one port. `stop()` always ends, about `stopGraceMs` after the call at the latest. */

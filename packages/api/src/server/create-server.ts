@@ -77,8 +77,8 @@ export function appToApi(app: FastifyInstance, settings: ApiSettings, setting: s
 }
 
 function createApp(definition: ApiDefinition, components: ApiComponents, settings: ApiSettings): FastifyInstance {
-  const options = { ...settings, ...components }
-  const handleError = errorHandler(definition, options)
+  const { cluster, logger, onResponse } = components
+  const handleError = errorHandler(definition, logger, settings)
   const app = fastify({
     // Without a factory, Fastify opens a second server for `localhost`, and the plugins could not limit its
     // connections.
@@ -105,18 +105,18 @@ function createApp(definition: ApiDefinition, components: ApiComponents, setting
     })
   }
   app.register(requestContext)
-  app.register(metrics, options)
-  app.register(connections, options)
-  app.register(lifetime, options)
-  app.register(certificateReload, options)
-  app.register(fetchMetadata, options)
-  app.register(cors, options)
-  app.register(rateLimit, options)
-  app.register(authentication, options)
-  app.register(auditLog, options)
-  app.register(concurrencyLimits, options)
-  app.register(slowReaders, options)
-  app.register(routes, { ...options, definition })
+  app.register(metrics, { onResponse })
+  app.register(connections, settings)
+  app.register(lifetime, settings)
+  app.register(certificateReload, { logger, settings })
+  app.register(fetchMetadata, settings)
+  app.register(cors, settings)
+  app.register(rateLimit, settings)
+  app.register(authentication, { cluster, settings })
+  app.register(auditLog, { logger })
+  app.register(concurrencyLimits, settings)
+  app.register(slowReaders, settings)
+  app.register(routes, { cluster, definition, logger, settings })
   return app
 }
 

@@ -15,7 +15,8 @@ import { methodsOf } from './routes.ts'
  */
 export function errorHandler(
   definition: ApiDefinition,
-  { logger, lingerMs, maxBodyBytes }: ApiSettings & { readonly logger: Logger },
+  logger: Logger,
+  { lingerMs, maxBodyBytes }: ApiSettings,
 ): (error: unknown, request: FastifyRequest, reply: FastifyReply) => void {
   return (error, request, reply) => {
     const { method, url, headers } = request

@@ -18,11 +18,17 @@ import { parseJson, readBody } from './json-body.ts'
 import { parseQuery } from './query.ts'
 import { sendResponse } from './send-response.ts'
 
-type Options = ApiSettings & { readonly definition: ApiDefinition; readonly cluster: Cluster; readonly logger: Logger }
+interface Options {
+  readonly cluster: Cluster
+  readonly definition: ApiDefinition
+  readonly logger: Logger
+  readonly settings: ApiSettings
+}
 
 /** The Fastify plugin with the routes of `options.definition`. */
 export const routes = fastifyPlugin<Options>(async (app, options) => {
-  const { definition } = options
+  const { definition, logger, settings } = options
+  const sending = { logger, heartbeatMs: settings.heartbeatMs }
   const toRoute = ({ route, handle }: Endpoint): RouteOptions => ({
     method: methodsOf(route),
     url: route.path,
@@ -36,7 +42,7 @@ export const routes = fastifyPlugin<Options>(async (app, options) => {
       if (isStale) reply.header('x-pinset-stale', 'true')
 
       try {
-        return await sendResponse(reply, await handle(call), options)
+        return await sendResponse(reply, await handle(call), sending)
       } catch (error) {
         throw isStale && error instanceof NotFoundError ? mayBeBehind() : error
       }
@@ -86,7 +92,7 @@ function needsCatchUp(route: RouteDefinition, { consistency, minRevision }: Read
 
 /** @throws {InvalidRequestError} when the path, the body, the query or the key does not fit the declaration. */
 function readCall(request: FastifyRequest, route: RouteDefinition, options: Options): Call {
-  const { cluster, definition } = options
+  const { cluster, definition, settings } = options
   const { user } = request
   const scope = user?.scope ?? SCOPE_WITHOUT_TOKEN
   const owner = user?.owner ?? ADMIN_OWNER
@@ -111,7 +117,7 @@ function readCall(request: FastifyRequest, route: RouteDefinition, options: Opti
     signal: request.abortController.signal,
     cluster:
       onlyOwner === undefined ? cluster : createOwnerCluster(cluster, { owner, scope, visibility: user?.visibility }),
-    settings: options,
+    settings,
     routes: definition.routes ?? {},
   }
 }

@@ -133,7 +133,8 @@ export class Uploader {
     this.uploads = init.isWrapped ? [findPaths(paths, init)] : paths.map((path) => findPaths([path], init))
     this.#context = context
     this.#init = init
-    this.#source = new Source({ ...init, ownDirectories: ownDirectories(context) })
+    const { exclude, followsLinks } = init
+    this.#source = new Source({ exclude, followsLinks, ownDirectories: ownDirectories(context) })
     this.#report = transferReporter(context, 'adding')
   }
 

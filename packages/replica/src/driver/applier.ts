@@ -46,7 +46,8 @@ interface ApplierComponents<Command, Outcome> {
   readonly scheduler: Scheduler
 }
 
-export interface ApplierInit extends CompactionLimits, Pick<ReplicaLimits, 'writeBehindMs'> {
+export interface ApplierInit {
+  readonly limits: CompactionLimits & Pick<ReplicaLimits, 'writeBehindMs'>
   /** After applying entries for this time, the applier lets heartbeats and other work run. */
   readonly maxBusyMs: number
   readonly baseIndex: Index
@@ -97,7 +98,7 @@ export class Applier<Command, Outcome> {
     this.#init = init
     this.#state = new AppliedState(components.storage.state)
     this.#reportedIndex = this.#state.position.appliedIndex
-    this.#compaction = new Compaction(init, init.baseIndex)
+    this.#compaction = new Compaction(init.limits, init.baseIndex)
   }
 
   /** A snapshot or a rollback replaces this object. */
@@ -356,8 +357,9 @@ export class Applier<Command, Outcome> {
 
   /** The pause lets a row that changes often be encoded and written only once. */
   #writeSoon(): void {
+    const { writeBehindMs } = this.#init.limits
     if (this.#state.size >= MAX_UNWRITTEN_ROWS) this.#writeChanges()
-    else this.#cancelWrite ??= this.#components.clock.setTimer(this.#init.writeBehindMs, () => this.#writeChanges())
+    else this.#cancelWrite ??= this.#components.clock.setTimer(writeBehindMs, () => this.#writeChanges())
   }
 
   /** Begins to write, if the state has changed since the last write. */
@@ -415,7 +417,7 @@ export class Applier<Command, Outcome> {
     this.#checkpoints = new Checkpoints()
     this.#isSuperseded = false
     this.#reportedIndex = index
-    this.#compaction = new Compaction(this.#init, index)
+    this.#compaction = new Compaction(this.#init.limits, index)
     logger.info('the state was replaced by a snapshot', { index })
     if (this.#closed) return
 

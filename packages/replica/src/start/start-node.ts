@@ -144,11 +144,11 @@ async function startParts<Node extends AnyReplica>(
   options: StartOptions,
   factory: NodeFactory<Node>,
 ): Promise<StartedNode<Node>> {
-  const { directory, mode, name = '', site = '', logger = consoleLogger, advise } = options
+  const { directory, mode, name = '', site = '', limits = {}, logger = consoleLogger, advise } = options
   const prepared = parsePreparedSecret(options.secret)
   const join = mode.kind === 'join' ? parseJoin(mode, prepared.ticket, options) : null
   const peers = mode.kind === 'list' ? parseList(mode.addresses, options) : undefined
-  const { electionTimeoutMs } = timingOf(options)
+  const { electionTimeoutMs, heartbeatMs } = timingOf(options)
   const { machine } = factory
   const { version = 1 } = machine
   const owned: Owned = []
@@ -166,22 +166,33 @@ async function startParts<Node extends AnyReplica>(
       await foundIfEmpty(environment, { peerId, name, site, supportedVersion: version }, prepared, advise)
     }
 
-    const { addressBook, random, ...parts } = await openDirectory({ environment, logger, machine, advise }, owned)
+    const opened = await openDirectory({ environment, logger, machine, advise }, owned)
+    const { addressBook, clock, random, requireVersion, saveOutvoted, steadyMs, storage } = opened
     const secrets = [prepared.secret]
     // The address book has only TCP addresses.
     const known = 'libp2p' in network ? {} : { addressBook }
     const transport = await createTransport({ logger }, { ...network, ...known, secrets, electionTimeoutMs, advise })
     owned.push(() => transport.stop())
 
-    const { storage } = parts
     const mayCreateCluster = Promise.withResolvers<void>()
     const byList =
       peers !== undefined && isEmpty(storage)
         ? joinByList({ transport, storage, logger, advise }, { ...prepared, peers }, mayCreateCluster.resolve)
         : undefined
     const replica = factory.create(
-      { ...parts, raftTransport: transport, rpc: transport, dialer: transport, signer: transport.signer, logger },
-      { ...options, peerId, name, random, join: byList ?? join },
+      {
+        storage,
+        requireVersion,
+        clock,
+        steadyMs,
+        saveOutvoted,
+        raftTransport: transport,
+        rpc: transport,
+        dialer: transport,
+        signer: transport.signer,
+        logger,
+      },
+      { peerId, name, site, electionTimeoutMs, heartbeatMs, limits, advise, random, join: byList ?? join },
     )
     checkSecret(replica.peers().membership, prepared.ticket)
     await transport.start(replica.admission)

@@ -34,7 +34,10 @@ class RecordingStore extends MemoryStateStore {
 const SNAPSHOT: SnapshotMeta = { id: 's', term: 1, index: 99, membership: new Uint8Array(0), membershipIndex: 0 }
 const founding = membershipEntry(1, [member('a')])
 
-function setUp(init: Partial<ApplierInit> = {}, store = new RecordingStore()) {
+function setUp(
+  { maxBusyMs = 25, ...limits }: Partial<ApplierInit['limits'] & Pick<ApplierInit, 'maxBusyMs'>> = {},
+  store = new RecordingStore(),
+) {
   const inputs: Input[] = []
   const told: string[] = []
   const turns: (() => void)[] = []
@@ -65,7 +68,7 @@ function setUp(init: Partial<ApplierInit> = {}, store = new RecordingStore()) {
         failed: (cause) => told.push(`failed ${cause.name}`),
       },
     },
-    { ...DEFAULT_LIMITS, baseIndex: 0, maxBusyMs: 25, ...init },
+    { limits: { ...DEFAULT_LIMITS, ...limits }, baseIndex: 0, maxBusyMs },
   )
   const apply = async (...entries: readonly Entry[]): Promise<void> => {
     applier.apply(entries)
