@@ -142,6 +142,17 @@ describe('a departure', { timeout: 180_000 }, () => {
     await expect(peer.must(['status', '--wait', '--wait-timeout', '1s'])).rejects.toThrow('copies of a removed peer')
   })
 
+  it('of a needed voter is refused with a remedy', async () => {
+    await using cluster = await startCluster(3)
+    const [first, second, third] = cluster.peers as [InProcessPeer, InProcessPeer, InProcessPeer]
+    await third.shutDown()
+
+    await expect(Array.fromAsync(first.admin.rmPeer(second.peerId))).rejects.toMatchObject({
+      message: expect.stringContaining('--force'),
+      remedy: { option: 'force', fact: expect.not.stringContaining('--force') },
+    })
+  })
+
   it('is refused if it would end the quorum, and a peer serves without a quorum', async () => {
     await using cluster = await startCluster(3)
     const [first, second, third] = cluster.peers as [InProcessPeer, InProcessPeer, InProcessPeer]

@@ -52,7 +52,7 @@ export function createApi(components: RestComponents, init?: ApiInit): Api {
     routes: Object.fromEntries(tables.flatMap(Object.entries)),
     setting: 'api.listen',
     rewriteUrl: rewriteWebsiteUrl,
-    failure: ({ status, message }) => ({ status, json: { code: status, message } }),
+    failure: ({ status, message, remedy }) => ({ status, json: { code: status, message, remedy } }),
   }
   return createServer(definition, { cluster, logger, onResponse }, init)
 }

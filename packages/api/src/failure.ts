@@ -4,7 +4,7 @@
  * After 4xx, 501, 502, 503 and 507 nothing has changed. After 500 and 504 a write may have taken effect.
  */
 import type { RouteDefinition } from '@pinset/endpoints'
-import { errorClass, firstError, messageOf, NoLeaderError, NOT_PINNED_INDEX } from '@pinset/interface'
+import { errorClass, firstError, messageOf, NoLeaderError, NOT_PINNED_INDEX, type Remedy } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 /** A failed `write` may have taken effect, unless the error says otherwise. A `read` changes nothing. */
@@ -123,6 +123,7 @@ export interface Failure {
   readonly code: string
   readonly message: string
   readonly modifiedIndex?: number | undefined
+  readonly remedy?: Remedy | undefined
   readonly retryAfterSeconds?: number | undefined
 }
 
@@ -133,13 +134,19 @@ export interface Failure {
  */
 export function toFailure(thrown: unknown, effect: Effect): Failure {
   const error = firstError(thrown)
-  const { name = 'Error', code: given, modifiedIndex, retryAfterSeconds } = (error ?? {}) as Partial<Error & Failure>
+  const {
+    name = 'Error',
+    code: given,
+    modifiedIndex,
+    remedy,
+    retryAfterSeconds,
+  } = (error ?? {}) as Partial<Error & Failure>
   // The code of a `DOMException` is a number.
   const code = typeof given === 'string' ? given : 'ERR_INTERNAL'
   const message = messageOf(error) || name
 
   const known = error instanceof MethodNotAllowedError ? 405 : ERROR_STATUS[code]
-  if (known !== undefined) return { status: known, code, message, modifiedIndex, retryAfterSeconds }
+  if (known !== undefined) return { status: known, code, message, modifiedIndex, remedy, retryAfterSeconds }
   if (name !== 'AbortError' && name !== 'TimeoutError') return { status: 500, code, message }
 
   if (effect === 'read') {
@@ -164,5 +171,5 @@ export function hideDetails(failure: Failure): Failure {
   if (status === 423 || status === 503) {
     return { ...failure, status: 503, message: 'this server is not ready, or busy; try again later' }
   }
-  return { ...failure, status: 500, message: 'this server has failed' }
+  return { ...failure, status: 500, message: 'this server has failed', remedy: undefined }
 }

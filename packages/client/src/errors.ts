@@ -1,5 +1,5 @@
 /** The errors of the client, and how to create them from responses. */
-import { tryErrorOfCode } from '@pinset/interface'
+import { type Remedy, tryErrorOfCode } from '@pinset/interface'
 import { isLoopback } from '@pinset/model'
 
 /** Fields of every error that the API has sent. */
@@ -57,10 +57,10 @@ export function errorFromResponse(
   status: number,
   code: string | null,
   message: string,
-  modifiedIndex: number | null = null,
+  { modifiedIndex = null, remedy }: { readonly modifiedIndex?: number | null; readonly remedy?: Remedy | undefined },
 ): Error & FailureFields {
   const known = code ?? CODE_BY_STATUS[status] ?? 'ERR_API'
-  const error = tryErrorOfCode(known, message)
+  const error = tryErrorOfCode(known, message, { remedy })
   if (error === undefined) return new ApiError(message, { status, code: known, modifiedIndex })
   return Object.assign(error, { status, code: known })
 }

@@ -14,7 +14,14 @@ import {
   type QueryOf,
   type RouteDefinition,
 } from '@pinset/endpoints'
-import { CorruptError, InvalidRequestError, messageOf, type WriteOptions, type Written } from '@pinset/interface'
+import {
+  CorruptError,
+  InvalidRequestError,
+  messageOf,
+  type Remedy,
+  type WriteOptions,
+  type Written,
+} from '@pinset/interface'
 import { attempt, type Line, readLineBatches } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -209,10 +216,11 @@ export class Http {
       status === 413
         ? 'refuses a request of this size (413); raise the limit of its proxy, such as client_max_body_size in nginx'
         : `does not answer like the API of a peer, which usually has port 9094: ${text.slice(0, 1000) || `${status} ${statusText}`}`
-    const message = messageIn(text) ?? `${this.#init.url} ${problem}`
+    const { message, remedy } = parseFailure(text) ?? { message: `${this.#init.url} ${problem}` }
 
     const index = headers.get('x-pinset-modified-index')
-    return errorFromResponse(status, headers.get('x-pinset-error'), message, index === null ? null : Number(index))
+    const modifiedIndex = index === null ? null : Number(index)
+    return errorFromResponse(status, headers.get('x-pinset-error'), message, { modifiedIndex, remedy })
   }
 
   async #text(reply: Reply, endpoint: RouteDefinition): Promise<string> {
@@ -313,21 +321,26 @@ function writeValue<Text>(problem: string, format: Format<unknown, Text>, value:
   }
 }
 
+interface FailureJson {
+  readonly message: string
+  readonly remedy?: Remedy
+}
+
 /** Undefined if the text is not an error of a peer. */
-function messageIn(text: string): string | undefined {
-  const message = attempt(() => (JSON.parse(text) as { readonly message?: unknown }).message)
-  return typeof message === 'string' ? message : undefined
+function parseFailure(text: string): FailureJson | undefined {
+  const failure = attempt(() => JSON.parse(text) as FailureJson | null)
+  return typeof failure?.message === 'string' ? failure : undefined
 }
 
 interface StreamError {
-  readonly stream_error?: { readonly code: number; readonly message: string; readonly error?: string }
+  readonly stream_error?: FailureJson & { readonly code: number; readonly error?: string }
 }
 
 function itemOf<Item>(format: Json<Item>, line: string): Item {
   const json = parseJson(line)
   const failure = (json as StreamError | null)?.stream_error
   if (failure === undefined) return valueOf(format, json)
-  throw errorFromResponse(failure.code, failure.error ?? null, failure.message)
+  throw errorFromResponse(failure.code, failure.error ?? null, failure.message, { remedy: failure.remedy })
 }
 
 function valueOf<Item>(format: Json<Item>, json: unknown): Item {

@@ -41,6 +41,16 @@ describe('errors.ts', () => {
     expect(thrown).toMatchObject({ message: 'm', status, code: error.code })
   })
 
+  it('a refusal keeps its remedy, also in a stream', async () => {
+    const remedy = { option: 'force', fact: 'f' }
+    const error = new RefusedError('f; use --force', { remedy })
+    fail(cluster, 'pin', error)
+    failAfter(cluster, 'peers', { items: 1, error })
+
+    await expect(client.pin(await cidOf('a'))).rejects.toMatchObject({ message: error.message, remedy })
+    await expect(all(client.peers())).rejects.toMatchObject({ message: error.message, remedy })
+  })
+
   it('a wrong option or body is an invalid request, not a problem of the connection', async () => {
     const option = await toFailure(client.pin(await cidOf('a'), { replicationFactorMin: -2 }))
     const body = await toFailure(client.addUser({ name: 'a', scope: 'all' as 'read', expireAtMs: null }))

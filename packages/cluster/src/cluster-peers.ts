@@ -4,8 +4,10 @@ import {
   type AbortOptions,
   type ClusterPeers,
   type Consensus,
+  diagnosisOf,
   type GlobalPinInfo,
   type Member,
+  type MemberStatus,
   messageOf,
   NO_ERROR,
   NO_REVISION,
@@ -17,7 +19,7 @@ import {
 import { askMembers, type PeerResponse } from '@pinset/members'
 import { absenceText } from '@pinset/model'
 import { type DepartureCheck, movePinsAway, REBALANCE } from '@pinset/placement'
-import { CONSENSUS_METHODS } from '@pinset/replica/internal'
+import { CONSENSUS_METHODS, whyNeeded } from '@pinset/replica/internal'
 import { parseMultiaddr, PROTOCOLS } from '@pinset/transport'
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -82,12 +84,22 @@ export function clusterPeers(components: PeersComponents, init: ClusterInit, dep
       if (options.force !== true) {
         yield* movePinsAway({ consensus, departures, listFailedPins, reports, rpc }, id, options)
       }
-      await consensus.rmPeer(id, options)
+      await consensus.rmPeer(id, options).catch((cause: unknown) => {
+        throw diagnosisOf(cause)?.code === 'voter-needed' ? explainNeededVoter(components, id, cause) : cause
+      })
     },
     changeMember: (peerId, settings, options) => consensus.changeMember(parseGivenPeerId(peerId), settings, options),
     rebalance: async ({ dryRun, signal }) => await rpc.call(leaderOf(components), REBALANCE, { dryRun }, { signal }),
     transferLeadership: async (to, options) => await rpc.call(leaderOf(components), TRANSFER, to, options),
   }
+}
+
+/** The leader sends only a message with advice. So the fact comes from the status of this peer, which may be newer. */
+function explainNeededVoter({ consensus }: PeersComponents, peerId: PeerId, cause: unknown): RefusedError {
+  const { members } = consensus.status()
+  const why = whyNeeded(members, peerId, (id) => members.find((member) => member.peerId === id) as MemberStatus)
+  const fact = `nothing was changed: ${why ?? 'without this peer, too few voters could be reached'}`
+  return new RefusedError(messageOf(cause), { cause, remedy: { option: 'force', fact } })
 }
 
 /**

@@ -44,9 +44,10 @@ export function openApi(
     Object.assign(schemas, $defs)
     return { [type]: { schema: items } }
   }
+  const remedy = z.optional(z.object({ option: z.string(), fact: z.string() }))
   const failure = {
     description: 'An error. The header `X-Pinset-Error` has its code.',
-    content: content('application/json', format(z.object({ code: z.int(), message: z.string() }), 'Error')),
+    content: content('application/json', format(z.object({ code: z.int(), message: z.string(), remedy }), 'Error')),
   }
 
   const paths: Record<string, Record<string, object>> = {}

@@ -4,10 +4,22 @@
  */
 import type { Diagnosis } from './advice.ts'
 
+/**
+ * Describes a refusal whose message recommends an option of the request. A client that has no such option, such as a
+ * web page, can show the fact with its own advice.
+ */
+export interface Remedy {
+  /** A newer peer may have further options. */
+  readonly option: 'allow-secrets' | 'force' | 'name' | (string & {})
+  /** What is wrong, without the advice to use the option, and without a full stop. */
+  readonly fact: string
+}
+
 /** The options of all errors in this file. */
 export interface PinsetErrorOptions extends ErrorOptions {
   /** @default that of the cause */
   readonly diagnosis?: Diagnosis | undefined
+  readonly remedy?: Remedy | undefined
 }
 
 /** The base class of expected errors. Show the message to people; the stack trace is useful only for finding bugs. */
@@ -15,11 +27,14 @@ export abstract class PinsetError extends Error {
   abstract readonly code: `ERR_${string}`
   /** The exact cause, for programs that add their own advice. Missing if the remedy does not depend on the program. */
   declare readonly diagnosis?: Diagnosis
+  /** Only some refusals have it. The HTTP API sends it to clients, but calls between peers drop it. */
+  declare readonly remedy?: Remedy
 
   constructor(message: string, options?: PinsetErrorOptions) {
     super(message, options)
     const diagnosis = options?.diagnosis ?? diagnosisOf(options?.cause)
     if (diagnosis !== undefined) this.diagnosis = diagnosis
+    if (options?.remedy !== undefined) this.remedy = options.remedy
   }
 }
 

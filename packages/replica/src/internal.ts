@@ -15,6 +15,7 @@ export {
 } from './codec/membership-codec.ts'
 export { CONSENSUS_METHODS } from './codec/rpc-codec.ts'
 export { foundCluster } from './membership/next-membership.ts'
+export { whyNeeded } from './membership/quorum.ts'
 export type * from './ports.ts'
 export {
   ABORT_OPTIONS,

@@ -202,12 +202,12 @@ async function sendLines(
 
   void pump(reply, body, { iterator, first, write })
     .catch((error: unknown) => {
-      const { status, message, code } = toFailure(error, effectOf(route))
+      const { status, message, code, remedy } = toFailure(error, effectOf(route))
       if (!reply.raw.destroyed && !(error instanceof StoppedError)) {
         init.logger.warn('A response could not be completed', { url, reason: message })
       }
       streamError = singleLine(message)
-      body.append(framing.failure(JSON.stringify({ stream_error: { code: status, message, error: code } })))
+      body.append(framing.failure(JSON.stringify({ stream_error: { code: status, message, error: code, remedy } })))
     })
     .finally(() => {
       reply.raw.addTrailers({ 'X-Stream-Error': streamError })

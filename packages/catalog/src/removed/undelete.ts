@@ -36,8 +36,6 @@ interface Components {
 
 type Options = NonNullable<Parameters<Cluster['undelete']>[1]>
 
-const OTHER_NAME = 'bring it back under another name, with --name'
-
 /** See `ClusterRemoved.undelete`. */
 export async function undelete(
   components: Components,
@@ -121,8 +119,9 @@ async function findWanted(view: PinsetView, old: OwnedName, request: SizedReques
 function checkSettings(old: OwnedName, { owner, name, visibility }: SizedRequest, settings: NameSettings): void {
   if (owner !== old.owner || name !== old.name) throw nameIsTaken(name)
   if (settings.visibility === 'public' && visibility !== 'public') {
-    throw new RefusedError(
-      `${name} is public, and a removed pin comes back private; add --public to let everybody read it, or ${OTHER_NAME}`,
+    throw needsOtherName(
+      `${name} is public, and a removed pin comes back private`,
+      'add --public to let everybody read it',
     )
   }
 }
@@ -138,9 +137,7 @@ async function checkRetention(
 
   const versions = await Array.fromAsync(take(view.requests({ by: 'name', owner, name }, { signal }), keep))
   if (versions.length === keep) {
-    throw new RefusedError(
-      `${name} has as many versions as it keeps; raise --keep with \`pinset pin set\`, or ${OTHER_NAME}`,
-    )
+    throw needsOtherName(`${name} has as many versions as it keeps`, 'raise --keep with `pinset pin set`')
   }
 }
 
@@ -167,7 +164,12 @@ function explainNoSpace(cid: CID, cause: NoSpaceError): NoSpaceError {
 }
 
 function nameIsTaken(name: string): RefusedError {
-  return new RefusedError(`${name} is now the name of something else; ${OTHER_NAME}`)
+  return needsOtherName(`${name} is now the name of something else`)
+}
+
+function needsOtherName(fact: string, ...alternatives: readonly string[]): RefusedError {
+  const advice = [...alternatives, 'bring it back under another name, with --name'].join(', or ')
+  return new RefusedError(`${fact}; ${advice}`, { remedy: { option: 'name', fact } })
 }
 
 /** @throws {NotFoundError} unless the running members together have all blocks. */

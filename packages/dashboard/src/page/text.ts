@@ -6,6 +6,7 @@ import {
   type MemberStatus,
   messageOf,
   NoLeaderError,
+  type PinsetError,
   SecretFilesError,
   UNNAMED,
   UNNUMBERED,
@@ -86,18 +87,13 @@ export function readable(name: string): string {
 /** Why something has failed, as a sentence. */
 export function reasonOf(error: unknown): string {
   if (error instanceof NoLeaderError) return 'Too few machines were running. Nothing was changed.'
-  if (error instanceof SecretFilesError) return sentence(readable(replaceAdvice(error.message, 'allow-secrets')))
+  if (error instanceof SecretFilesError) return sentence(readable(factOf(error)))
   return sentence(messageOf(error))
 }
 
-/**
- * Replaces the end of a message, from the last clause that names this option of the command line. A message without
- * such a clause stays as it is.
- */
-export function replaceAdvice(message: string, option: string, advice = ''): string {
-  const before = message.slice(0, Math.max(0, message.lastIndexOf(option)))
-  const end = Math.max(before.lastIndexOf('; '), before.lastIndexOf('. '))
-  return end === -1 ? message : `${message.slice(0, end)}. ${advice}`.trimEnd()
+/** The message of an error, without its advice to use an option of the command line. */
+export function factOf({ message, remedy }: PinsetError): string {
+  return remedy === undefined ? message : `${remedy.fact}.`
 }
 
 /** Begins with a capital letter, and ends with a full stop unless it is a question. */

@@ -177,9 +177,14 @@ export async function* movePinsAway(
 }
 
 function cannotMove(name: string, reason: string): RefusedError {
-  return new RefusedError(
-    `${name} was not removed, because other peers cannot hold all of its pins: ${reason.replace(/\.$/u, '')}. \`--force\` (HTTP: \`?force=true\`) removes it anyway, but may lose content`,
+  return needsForce(
+    `${name} was not removed, because other peers cannot hold all of its pins: ${reason.replace(/\.$/u, '')}`,
+    '`--force` (HTTP: `?force=true`) removes it anyway, but may lose content',
   )
+}
+
+function needsForce(fact: string, advice: string): RefusedError {
+  return new RefusedError(`${fact}. ${advice}`, { remedy: { option: 'force', fact } })
 }
 
 /** Why another peer cannot copy a pin of the leaving peer. Looks only at the first failed pins. */
@@ -269,8 +274,9 @@ async function checkSurvey(
   if (count === 0) return survey.isComplete
 
   const list = `${names.join(', ')}${count > names.length ? ` and ${count - names.length} more` : ''}`
-  throw new RefusedError(
+  throw needsForce(
     `${name} was not removed: it does not answer, and it may have the only copy of ${count === 1 ? 'this pin' : `these ${count} pins`}: ${list}. ` +
-      `Start ${name} again, so that others can copy the content. If its disk is lost, use \`--force\` (HTTP: \`?force=true\`); the pins stay, and you can add their content again`,
+      `Start ${name} again, so that others can copy the content`,
+    'If its disk is lost, use `--force` (HTTP: `?force=true`); the pins stay, and you can add their content again',
   )
 }

@@ -307,12 +307,14 @@ export class VisibilityGate {
 
     const problem =
       search.kind === 'found'
-        ? `contains ${search.paths.map((path) => JSON.stringify(path)).join(', ')}, which may have secrets; add it again with --exclude PATTERN`
-        : `could not be checked for files such as .env (${search.reason}); try again later`
+        ? `contains ${search.paths.map((path) => JSON.stringify(path)).join(', ')}, which may have secrets`
+        : `could not be checked for files such as .env (${search.reason})`
+    const advice = search.kind === 'found' ? 'add it again with --exclude PATTERN' : 'try again later'
     const warning = await this.#warnOfPublicPin(request, options)
-    throw new SecretFilesError(
-      `${warning ?? 'nothing was changed'}: ${subjectOf(request)} would become public, but ${problem}, or skip this check with --allow-secrets`,
-    )
+    const fact = `${warning ?? 'nothing was changed'}: ${subjectOf(request)} would become public, but ${problem}`
+    throw new SecretFilesError(`${fact}; ${advice}, or skip this check with --allow-secrets`, {
+      remedy: { option: 'allow-secrets', fact },
+    })
   }
 
   async #findSource({ owner = ADMIN_OWNER, name }: PinRequest, { signal }: AbortOptions): Promise<string> {

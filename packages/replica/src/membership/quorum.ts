@@ -16,7 +16,7 @@ export function quorumOf(members: readonly (Pick<Member, 'suffrage'> & Observed)
 
 /** The reason why the cluster needs this voter to write. Null: it does not. */
 export function whyNeeded(
-  members: readonly Member[],
+  members: readonly Pick<Member, 'name' | 'peerId' | 'suffrage'>[],
   peerId: PeerId,
   progressOf: (peer: PeerId) => Observed,
 ): string | null {

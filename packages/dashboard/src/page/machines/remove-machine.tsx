@@ -6,7 +6,7 @@ import type { JSX } from 'preact'
 import { client, cluster, notices } from '../app.ts'
 import { type Action, Form, openDialog } from '../parts/dialog.tsx'
 import { withCode } from '../parts/elements.tsx'
-import { replaceAdvice } from '../text.ts'
+import { factOf } from '../text.ts'
 
 interface Props {
   readonly member: MemberStatus
@@ -40,8 +40,7 @@ export function RemoveMachine({ member }: Props): JSX.Element {
       }
       if (!(error instanceof RefusedError)) throw error
 
-      const reason = replaceAdvice(error.message, '--force')
-      openDialog(<Refusal member={member} reason={reason} isLost={await isSilent(member)} />)
+      openDialog(<Refusal member={member} reason={factOf(error)} isLost={await isSilent(member)} />)
     }
   }
 

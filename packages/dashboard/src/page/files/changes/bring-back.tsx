@@ -4,7 +4,7 @@ import type { JSX } from 'preact'
 
 import { client, removals } from '../../app.ts'
 import { type Action, Form } from '../../parts/dialog.tsx'
-import { replaceAdvice } from '../../text.ts'
+import { factOf } from '../../text.ts'
 import { runBatch, subjectOf } from './batch.tsx'
 
 type Item = RemovedRequest & { readonly title: string }
@@ -53,7 +53,7 @@ async function bringBack(options: UndeleteOptions, { id, owner }: Item, signal: 
   } catch (cause) {
     if (!(cause instanceof RefusedError)) throw cause
 
-    const reason = replaceAdvice(cause.message, '--name', 'Bring it back alone, under another name.')
-    throw new Error(`it did not come back: ${reason}`, { cause })
+    const advice = cause.remedy?.option === 'name' ? ' Bring it back alone, under another name.' : ''
+    throw new Error(`it did not come back: ${factOf(cause)}${advice}`, { cause })
   }
 }
