@@ -80,8 +80,8 @@ export interface Call<Path extends string = string, Query extends Options = Opti
   /** Only for a route that declares `idempotencyKey`. Its handler must pass the key on to its write. */
   readonly idempotencyKey: string | undefined
   readonly raw: IncomingMessage
-  /** The name of the user. Empty for `LOCAL_USER`, and if the request has no credentials and needs none. */
-  readonly actor: string
+  /** The name of the user. Undefined for `LOCAL_USER`, and if the request has no credentials and needs none. */
+  readonly actor: string | undefined
   /** What the user may do. `SCOPE_WITHOUT_TOKEN` if the request has no credentials and needs none. */
   readonly scope: Scope
   /** The token that the caller has sent, or the token for the caller's password. Empty: none. */

@@ -4,6 +4,7 @@
  * It follows the links in the blocks, not those in an index. The store remembers the time of the check for each
  * complete sub-DAG. So an interrupted check resumes, and blocks that several pins share are read once.
  */
+import { NEVER_CHECKED_MS } from '@pinset/interface'
 import { splitList } from '@pinset/model'
 import { release } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
@@ -72,7 +73,7 @@ interface ReadBlock extends CheckedDag {
 const REPAIR_AFTER_LOSS_MS = 1_000
 const MAX_LOST_LISTED = 1_000
 const NOTHING: CheckedDag = { bytes: 0, checkedMs: Infinity }
-const NEVER_CHECKED: CheckedDag = { bytes: 0, checkedMs: 0 }
+const NEVER_CHECKED: CheckedDag = { bytes: 0, checkedMs: NEVER_CHECKED_MS }
 
 /** One check. Call `run`, and then read the counts. */
 export class DagCheck {

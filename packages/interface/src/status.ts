@@ -40,6 +40,9 @@ export interface CompleteCopy {
   readonly checkedMs: number
 }
 
+/** The `checkedMs` of a copy whose blocks were not checked yet. It is older than every check. */
+export const NEVER_CHECKED_MS = 0
+
 /** The states of a copy. See `Copy`. */
 export const COPY_STATES = ['complete', 'fetching', 'damaged', 'missing'] as const
 

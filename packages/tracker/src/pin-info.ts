@@ -2,6 +2,7 @@
 import {
   type CompleteCopy,
   type Copy,
+  NEVER_CHECKED_MS,
   NO_ERROR,
   type Pin,
   type PinErrorCode,
@@ -78,7 +79,7 @@ export function describePin(facts: Facts, context: StatusContext): PinInfoRespon
 
 /** Adds the size and the last check that the IPFS node knows. */
 export function withDetails(response: PinInfoResponse, { bytes, checkedMs }: CompleteCopy): PinInfoResponse {
-  return checkedMs === 0 ? response : { ...response, copy: { state: 'complete', bytes, checkedMs } }
+  return checkedMs === NEVER_CHECKED_MS ? response : { ...response, copy: { state: 'complete', bytes, checkedMs } }
 }
 
 /**

@@ -130,8 +130,8 @@ export const nameMutants: readonly Mutant[] = [
   {
     id: 'content-names-follows-the-same-content',
     file: `${machine}/version-counter.ts`,
-    find: '?? 0) > since) return false',
-    replace: '?? 0) > Infinity) return false',
+    find: '?? NOT_PINNED_INDEX) > since) return false',
+    replace: '?? NOT_PINNED_INDEX) > Infinity) return false',
     harm: 'Two equal uploads push two old versions out of the retention.',
     test: { file: writers, name: 'one version of the same' },
   },

@@ -71,7 +71,7 @@ export const requestMutants: readonly Mutant[] = [
   {
     id: 'q-import-does-not-restore-the-time',
     file: `${machine}/pin-table.ts`,
-    find: '    if (given.createdMs !== 0 && !this.#command.isNew) return given.createdMs\n',
+    find: '    if (given.createdMs !== UNDATED && !this.#command.isNew) return given.createdMs\n',
     replace: '',
     harm: 'After a restore, an old version looks like the newest one, and retention removes the others.',
   },

@@ -65,7 +65,7 @@ export const createSignedUrl: Handlers<typeof CONTENT>['link'] = async (call) =>
   using reader = await cluster.content.open(root, { signal })
   const { kind } = await readNode(reader.getBlock, await resolvePath(reader.getBlock, root, names, noSuchName))
 
-  const key = call.actor === '' ? await cluster.users.localSigningKey({ signal }) : call.token
+  const key = call.actor === undefined ? await cluster.users.localSigningKey({ signal }) : call.token
   const signed = signedPath(key, { requestId: params.id, path, expireAtMs }, names.at(-1) ?? name)
   return json({ gateway: call.settings.linkUrl(), path: kind === 'directory' ? `${signed}/` : signed })
 }

@@ -29,7 +29,7 @@ export const USER_HANDLERS: Handlers<typeof USERS> = {
 
   async me({ cluster, actor, scope, owner, onlyOwner, defaultVisibility: visibility, signal }) {
     const usage = await readUsage(cluster, owner, signal)
-    return json({ ...usage, name: actor || LOCAL_USER, scope, visibility, seesAllOwners: onlyOwner === undefined })
+    return json({ ...usage, name: actor ?? LOCAL_USER, scope, visibility, seesAllOwners: onlyOwner === undefined })
   },
 
   async setQuota({ cluster, params, body, signal }) {

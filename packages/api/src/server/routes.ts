@@ -107,7 +107,7 @@ function readCall(request: FastifyRequest, route: RouteDefinition, options: Opti
     headers: request.headers,
     idempotencyKey: readIdempotencyKey(route, request.headers, query),
     raw: request.raw,
-    actor: user === null || user.name === LOCAL_USER ? '' : user.name,
+    actor: user?.name === LOCAL_USER ? undefined : user?.name,
     scope,
     owner,
     onlyOwner,

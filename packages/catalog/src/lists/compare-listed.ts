@@ -80,7 +80,7 @@ function compareLine(listed: ListedPin, record: PinRecord | undefined, context: 
     wanted = { ...present, ...wanted, createdMs: present.createdMs, successor: wanted.successor }
   }
   // A line of `GET /allocations` has a date, but no `version` and no `partial`.
-  if (wanted.version === undefined && present.version > 0) {
+  if (wanted.version === undefined && present.version !== UNNUMBERED) {
     wanted = { ...wanted, version: present.version, isPartial: present.isPartial }
   }
   if (context.keepsOrigins && wanted.origins.length === 0) wanted = { ...wanted, origins: present.origins }

@@ -2,7 +2,14 @@
  * Divides a list of requests into groups. A group becomes one operation, or several if it changes more than one request
  * of a CID.
  */
-import { ADMIN_OWNER, InvalidRequestError, type ListedPin, PIN_MANY_LIMITS, type PinRequest } from '@pinset/interface'
+import {
+  ADMIN_OWNER,
+  InvalidRequestError,
+  type ListedPin,
+  PIN_MANY_LIMITS,
+  type PinRequest,
+  UNDATED,
+} from '@pinset/interface'
 import { cidKey, haveSameOptions } from '@pinset/model'
 
 import { checkSettings, validatePinRequest } from '../checks/validate-pin.ts'
@@ -81,7 +88,7 @@ export async function* groupsOf<Request extends ListedPin>(
   const postponed: Request[] = []
   yield* fillGroups(requests, postponed)
   // A successor may have a successor of its own, which is newer.
-  yield* fillGroups(postponed.sort((a, b) => (b.createdMs ?? 0) - (a.createdMs ?? 0)))
+  yield* fillGroups(postponed.sort((a, b) => (b.createdMs ?? UNDATED) - (a.createdMs ?? UNDATED)))
 }
 
 /** @param postponed - takes requests with a successor. */

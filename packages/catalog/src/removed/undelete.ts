@@ -2,6 +2,7 @@
 import type { ExtensionHost, SizedRequest } from '@pinset/consensus/internal'
 import {
   type AbortOptions,
+  ADMIN_OWNER,
   type Cluster,
   type Consensus,
   type IndexedRequest,
@@ -62,7 +63,7 @@ export async function undelete(
 /** Leaves out what would remove the request again, or publish it. */
 function renew(removed: SizedRequest, { name, visibility = 'private', allowSecrets }: UndeleteOptions): SizedRequest {
   // Nobody can add a request for a feature, so the administrators get it.
-  const owner = isReservedOwner(removed.owner) ? '' : removed.owner
+  const owner = isReservedOwner(removed.owner) ? ADMIN_OWNER : removed.owner
   return {
     ...removed,
     owner,

@@ -8,6 +8,7 @@ import {
   type ClusterPins,
   type Committed,
   InvalidRequestError,
+  KEEP_ALL,
   type LogPinOptions,
   type NameSettings,
   NOT_PINNED_INDEX,
@@ -18,6 +19,7 @@ import {
   type ReadOptions,
   RefusedError,
   type StoredRequest,
+  UNKNOWN_SOURCE,
   UNNAMED,
   type VersionOutcome,
   type VersionWriteOptions,
@@ -266,15 +268,16 @@ async function checkSameContent(
   // Only new content can replace the newest version by mistake.
   if (newest === undefined || kind === 'rollback' || given.createdMs) return false
 
-  const source = settings?.source ?? ''
-  if (source !== '' && given.source && given.source !== source && given.isNewSource !== true) {
+  const source = settings?.source ?? UNKNOWN_SOURCE
+  if (source !== UNKNOWN_SOURCE && given.source && given.source !== source && given.isNewSource !== true) {
     throw new RefusedError(
       `${name} comes from ${source}, and this is ${given.source}; choose another name, or add the option new-source`,
     )
   }
 
   // Clients of IPFS Cluster and Kubo cannot allow an empty version. They choose none of these settings.
-  const isGuarded = next !== undefined && (next.source !== '' || next.keep > 0 || next.visibility === 'public')
+  const isGuarded =
+    next !== undefined && (next.source !== UNKNOWN_SOURCE || next.keep !== KEEP_ALL || next.visibility === 'public')
   if (!isGuarded) return false
 
   const needsEmptyNewest = await checkNotEmpty(components, { name, cid: given.cid, newest: newest.cid }, options)

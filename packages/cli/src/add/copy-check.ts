@@ -2,7 +2,7 @@
  * A peer builds its copy from the blocks that it stores already, and these may have rotted. So `pinset add` counts a
  * copy only after its peer has hashed the blocks of the files that the command has read.
  */
-import { type GlobalPinInfo, MAX_CIDS_ASKED, messageOf, type PeerId } from '@pinset/interface'
+import { type GlobalPinInfo, MAX_CIDS_ASKED, messageOf, NEVER_CHECKED_MS, type PeerId } from '@pinset/interface'
 import { countCopies, nameOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -85,7 +85,8 @@ export class CopyCheck {
   #listOldCopies({ peers, shards }: GlobalPinInfo): readonly PeerId[] {
     if (shards !== undefined) return shards.holders.flatMap(({ peerId, complete }) => (complete > 0 ? peerId : []))
 
-    const isFresh = (checkedMs = 0): boolean => checkedMs > this.#context.startMs && checkedMs <= Date.now()
+    const isFresh = (checkedMs = NEVER_CHECKED_MS): boolean =>
+      checkedMs > this.#context.startMs && checkedMs <= Date.now()
     return peers.flatMap(({ peerId, status, copy }) => (status === 'pinned' && !isFresh(copy?.checkedMs) ? peerId : []))
   }
 

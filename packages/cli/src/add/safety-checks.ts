@@ -5,7 +5,7 @@
  * The peer checks the source again. Here, the person gets the refusal before the upload.
  */
 import type { ListedRequest } from '@pinset/client'
-import { UNNAMED } from '@pinset/interface'
+import { UNKNOWN_SOURCE, UNNAMED } from '@pinset/interface'
 import { take } from '@pinset/model'
 import { createHash } from 'node:crypto'
 import { statSync } from 'node:fs'
@@ -131,7 +131,7 @@ function isFile([first = '']: readonly string[]): boolean {
 
 function checkSource({ name, paths }: PlannedPin, newest: ListedRequest): void {
   const source = sourceOf(paths)
-  if (newest.source === '' || newest.source === source) return
+  if (newest.source === UNKNOWN_SOURCE || newest.source === source) return
   throw refusal(`nothing was added, because ${name} comes from ${newest.source}, and this is ${source}`, [
     'to keep both: choose another name with --name',
     `if this is the next version of ${name}: add --new-source`,

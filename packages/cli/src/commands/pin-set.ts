@@ -156,7 +156,7 @@ function copiesText({
   const wanted = replicationText({ min, max })
   if (isSharded === true) return `asks for ${wanted} for each of its shards`
 
-  const copies = allocations.length || -1
+  const copies = allocations.length || ALL_PEERS
   if (max === ALL_PEERS || (copies !== ALL_PEERS && copies <= max)) return `will be kept on ${wanted}`
   return `asks for ${wanted}, but another pin keeps the content on ${replicationText({ min: copies, max: copies })}`
 }

@@ -95,7 +95,7 @@ function noteLostSettings(context: Context, back: readonly ListedRequest[]): voi
   if (context.json) return
 
   const bare = back.filter(
-    ({ version, keep, source, nameVisibility }) => version > 0 && !(keep || source || nameVisibility),
+    ({ version, keep, source, nameVisibility }) => version !== UNNUMBERED && !(keep || source || nameVisibility),
   )
   for (const name of new Set(bare.map((request) => request.name))) {
     context.note(

@@ -1,7 +1,7 @@
 /** `pinset versions`, `pinset diff`, `pinset rollback` and `pinset rename`. */
 import type { ListedRequest } from '@pinset/client'
 import { LISTED_REQUEST } from '@pinset/endpoints'
-import { KEEP_ALL } from '@pinset/interface'
+import { KEEP_ALL, UNKNOWN_SOURCE } from '@pinset/interface'
 import { countText, ownerToName, sizeText, visibilityOf } from '@pinset/model'
 import { InvalidArgumentError } from 'commander'
 
@@ -50,7 +50,7 @@ async function listVersions(context: Context, text: string, flags: ReadFlags): P
 
   const facts = [
     owner !== (await names.owner()) && `belongs to ${ownerToName(owner)}`,
-    source !== '' && `comes from ${source}`,
+    source !== UNKNOWN_SOURCE && `comes from ${source}`,
     nameVisibility === 'public' && 'makes new versions public',
     `keeps ${keep === KEEP_ALL ? 'all versions' : countText(keep, 'version')}`,
   ]
@@ -164,7 +164,7 @@ async function rename(context: Context, text: string, to: string): Promise<void>
   const { owner, name, source } = request
   await context.client.rename(name, to, { owner: context.options.owner })
   await context.print({ owner, name: to }, visible(`renamed ${name} to ${to}`))
-  if (source !== '' && !context.json) {
+  if (source !== UNKNOWN_SOURCE && !context.json) {
     context.note(`to add its next version, give \`pinset add\` the option --name ${quoted(to)}`)
   }
   await noteDomains(context, [{ owner, name: to }])

@@ -2,7 +2,7 @@
 import type { FoundPin } from '@pinset/client'
 import { type Block, exportDag, type GetBlock } from '@pinset/dag'
 import { LISTED_REQUEST } from '@pinset/endpoints'
-import { type IpfsLink, NotFoundError } from '@pinset/interface'
+import { ADMIN_OWNER, type IpfsLink, NotFoundError } from '@pinset/interface'
 import { bytesText, countText } from '@pinset/model'
 import { release } from '@pinset/resources'
 import { decodeNode, createDescriber, readEntries, readFile, readNode, resolvePath, UnixfsError } from '@pinset/unixfs'
@@ -204,7 +204,8 @@ export async function* storedLinks(context: Context, source: ContentSource, what
 /** Lists the pins of a stopped peer. Without a pinset, lists the roots of its blocks. */
 export async function listStored(context: Context, source: StoppedSource): Promise<void> {
   const pins = await source.allRequests()
-  const rows = pins?.map((pin) => [pin.cid.toString(), dateText(pin.createdMs), pin.name && requestText(pin, '')]) ?? []
+  const rows =
+    pins?.map((pin) => [pin.cid.toString(), dateText(pin.createdMs), pin.name && requestText(pin, ADMIN_OWNER)]) ?? []
   if (pins === null) {
     context.note('this disk has no names of pins; reading all blocks to find the files and folders')
     for await (const root of source.roots()) rows.push(rowOf(root))

@@ -1,7 +1,7 @@
 /** `--if-newest`: lets two deployments notice each other. */
 import type { ListedRequest } from '@pinset/client'
 import { cidFromText } from '@pinset/endpoints'
-import { ADMIN_OWNER } from '@pinset/interface'
+import { ADMIN_OWNER, UNKNOWN_SOURCE } from '@pinset/interface'
 import { ownerToName } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -60,6 +60,10 @@ export async function explainingConflict<Value>(
 function movedText(newest: ListedRequest): string {
   const { owner, name, cid, createdMs, source } = newest
   const who = owner === ADMIN_OWNER ? 'an administrator' : ownerToName(owner)
-  const details = [versionText(newest), `${dateText(createdMs)} UTC`, ...(source === '' ? [] : [`source ${source}`])]
+  const details = [
+    versionText(newest),
+    `${dateText(createdMs)} UTC`,
+    ...(source === UNKNOWN_SOURCE ? [] : [`source ${source}`]),
+  ]
   return `${who} has moved ${name} to ${cid.toString()} (${details.join(', ')})`
 }

@@ -107,6 +107,6 @@ function titleOf(cid: CID, name: string): string {
 }
 
 /** The name of the user who has made the change. */
-function byText(actor = ''): string {
-  return actor === '' ? '' : ` by ${actor}`
+function byText(actor: string | undefined): string {
+  return actor === undefined ? '' : ` by ${actor}`
 }

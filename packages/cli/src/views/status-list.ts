@@ -126,7 +126,7 @@ async function printPeerTable(context: Context, info: GlobalPinInfo): Promise<vo
   if (others.length > 0) context.note(`not needed on ${others.sort().join(', ')}`)
 
   // Usually all peers have the same problem.
-  for (const [error, peers] of Map.groupBy(rows, (peer) => (isSilent(peer) ? '' : peer.error))) {
+  for (const [error, peers] of Map.groupBy(rows, (peer) => (isSilent(peer) ? NO_ERROR : peer.error))) {
     if (error !== NO_ERROR) context.note(`${peers.map(nameOf).join(', ')}: ${error}`)
   }
   if (disksText(copies) !== '') context.note(disksText(copies))

@@ -18,6 +18,7 @@ import {
   REQUEST_LIMITS,
   type Shard,
   type StoredRequest,
+  UNDATED,
   UNNUMBERED,
   type UnpinOutcome,
   USER_LIMITS,
@@ -52,7 +53,7 @@ export interface LoggedRequest extends Omit<StoredRequest, 'bytes' | 'isForeign'
 
 /** Gives the missing fields their default values, and leaves out unknown fields. */
 export function toLoggedRequest(request: PinRequest): LoggedRequest {
-  const { owner = ADMIN_OWNER, createdMs = 0, version = UNNUMBERED, isPartial = false } = request
+  const { owner = ADMIN_OWNER, createdMs = UNDATED, version = UNNUMBERED, isPartial = false } = request
   const { cid, name, mode, replicationFactorMin, replicationFactorMax, userAllocations, expireAtMs } = request
   const { metadata, pinUpdate, origins, visibility, successor, causedByKeep, bytes, holders = [] } = request
   // oxfmt-ignore

@@ -51,7 +51,7 @@ export async function allocateShards(
     const shard = { cid, bytes, root, needsRoom, userAllocations: [] }
     if (rows[at] === undefined || allocations.length < min) {
       asked.set(at, { ...shard, min, max, present: [...new Set([...allocations, ...(listed[at]?.allocations ?? [])])] })
-    } else if (wanted !== -1 && allocations.length > wanted) {
+    } else if (wanted !== ALL_PEERS && allocations.length > wanted) {
       // Fewer copies must never be refused. More stay if another root needs them.
       asked.set(at, { ...shard, min: 0, max: wanted, present: allocations })
     }

@@ -2,7 +2,7 @@
  * When a name has changed last, and which version is its newest. The keys are 16-bit hashes, so the tables have a fixed
  * size. A collision causes only a needless conflict, or a needless count of the versions.
  */
-import type { OwnedName } from '@pinset/interface'
+import { NO_REVISION, type OwnedName } from '@pinset/interface'
 import { nameKey } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import type { ApplyContext, Rows, Table } from '@pinset/replica'
@@ -50,7 +50,7 @@ export function nameRowKey(name: OwnedName): Uint8Array {
 }
 
 export function readNameIndex(rows: Rows, name: OwnedName): number {
-  return rows.get(NAMES, nameRowKey(name))?.modifiedIndex ?? 0
+  return rows.get(NAMES, nameRowKey(name))?.modifiedIndex ?? NO_REVISION
 }
 
 export function readNewest(rows: Rows, name: OwnedName): NewestVersion | undefined {

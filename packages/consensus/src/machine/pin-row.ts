@@ -6,6 +6,7 @@ import {
   type PinRecord,
   SHARD_OWNER,
   type StoredRequest,
+  UNDATED,
 } from '@pinset/interface'
 import { awaitsProvenance, mergeRequests, requestIdOf, toPlacement, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
@@ -39,7 +40,7 @@ export function recordOfRow(row: PinRow): PinRecord {
  */
 export function replacedBy(given: IndexedRequest, row: PinRow | undefined): StoredRequest | undefined {
   const named = row?.requests.filter(({ owner, name }) => owner === given.owner && name === given.name) ?? []
-  if (given.createdMs !== 0) return named.find(({ createdMs }) => createdMs === given.createdMs)
+  if (given.createdMs !== UNDATED) return named.find(({ createdMs }) => createdMs === given.createdMs)
   return named.toSorted((a, b) => a.createdMs - b.createdMs).at(-1)
 }
 
@@ -54,7 +55,7 @@ export function requestToStore(
   const isForeign = visibility === undefined && row !== undefined && isForeignIn(given.mode, row) ? true : undefined
 
   // A client of IPFS Cluster that changes the options of a pin knows nothing of its version.
-  const kept = given.createdMs === 0 && replaced !== undefined ? replaced : given
+  const kept = given.createdMs === UNDATED && replaced !== undefined ? replaced : given
   const { cid, name, mode, replicationFactorMin, replicationFactorMax, userAllocations, expireAtMs } = given
   const { metadata, pinUpdate, origins, owner, successor } = given
 

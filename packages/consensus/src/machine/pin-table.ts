@@ -6,6 +6,7 @@ import {
   type PinRecord,
   SHARD_OWNER,
   type StoredRequest,
+  UNDATED,
   type UnpinOutcome,
 } from '@pinset/interface'
 import { cidOfRequestId, isRemovalOutdated, mergeRequests, ownedBy, requestIdOf, rootsOfShard } from '@pinset/model'
@@ -209,7 +210,7 @@ export class PinWriter {
 
   /** Owner, name and time identify a request, so a new one must differ from all others in the row. */
   #creationTime(given: LoggedRequest, row: PinRow | undefined): number {
-    if (given.createdMs !== 0 && !this.#command.isNew) return given.createdMs
+    if (given.createdMs !== UNDATED && !this.#command.isNew) return given.createdMs
 
     const { rows, timeMs } = this.#context
     const ownMs = this.#createdMs.get(given.owner) ?? nextCreatedMs(rows, given.owner, timeMs)

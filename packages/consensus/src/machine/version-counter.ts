@@ -4,7 +4,7 @@
  * The row of a name points to its newest version while this version stores its true number. Imports, plain pins and
  * renames clear the pointer. The next writer then counts the versions, and brings the number.
  */
-import type { OwnedName, StoredRequest } from '@pinset/interface'
+import { NOT_PINNED_INDEX, type OwnedName, type StoredRequest } from '@pinset/interface'
 import { nextVersionNumber } from '@pinset/model'
 import type { ApplyContext } from '@pinset/replica'
 import type { CID } from 'multiformats/cid'
@@ -28,7 +28,7 @@ export class VersionCounter {
   /** Whether a writer that has read the name at the revision `since` would still decide on this new version. */
   canAppend(given: LoggedRequest, since: number): boolean {
     // The same content twice is one version.
-    if ((this.#findPin(given.cid)?.modifiedIndex ?? 0) > since) return false
+    if ((this.#findPin(given.cid)?.modifiedIndex ?? NOT_PINNED_INDEX) > since) return false
 
     const newest = this.#findNewest(given)
     return newest !== undefined && newest.similarSince <= since

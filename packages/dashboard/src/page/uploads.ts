@@ -1,5 +1,6 @@
-/** Adds files and folders to the cluster, one after the other. */
 import { type AddedRoot, createClient, type Fetch, SecretFilesError } from '@pinset/client'
+/** Adds files and folders to the cluster, one after the other. */
+import { UNKNOWN_SOURCE } from '@pinset/interface'
 import { numberText, sumBy } from '@pinset/model'
 import { signal } from '@preact/signals'
 
@@ -161,7 +162,7 @@ async function findObstacle(name: string, signal: AbortSignal): Promise<Obstacle
       text: 'This name is public. Everybody could read these files, and they would replace its site.',
     }
   }
-  if (newest === undefined || newest.source === '') return undefined
+  if (newest === undefined || newest.source === UNKNOWN_SOURCE) return undefined
   return { kind: 'source', text: `This name comes from ${readable(newest.source)}. Is this its next version?` }
 }
 

@@ -19,7 +19,7 @@ export interface NameSettings {
   readonly visibility?: Visibility | undefined
   /** How many complete versions stay when a new one is added, or `KEEP_ALL`. */
   readonly keep: number
-  /** Where the versions come from: a folder, as `host:/absolute/path`, or an address. Empty: not known. */
+  /** Where the versions come from: a folder, as `host:/absolute/path`, an address, or `UNKNOWN_SOURCE`. */
   readonly source: string
   /** The replication factors for new versions. Each may be `ALL_PEERS` or `DEFAULT_FACTOR`. */
   readonly replicationFactorMin: number
@@ -31,10 +31,13 @@ export interface NameSettings {
 /** The value of `NameSettings.keep` that removes no version. */
 export const KEEP_ALL = 0
 
+/** The `source` of a name whose versions were added without a source. */
+export const UNKNOWN_SOURCE = ''
+
 /** The values for a name that has no settings. */
 export const NO_SETTINGS: NameSettings = Object.freeze({
   keep: KEEP_ALL,
-  source: '',
+  source: UNKNOWN_SOURCE,
   replicationFactorMin: DEFAULT_FACTOR,
   replicationFactorMax: DEFAULT_FACTOR,
 })

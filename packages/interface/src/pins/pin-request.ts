@@ -22,7 +22,7 @@ export interface PinRequest extends PinOptions {
   readonly cid: CID
   /** The name of a user. Missing or empty: the administrators. */
   readonly owner?: string | undefined
-  /** Unix milliseconds. Missing or 0: a new request gets the time of the leader. */
+  /** Unix milliseconds. Missing or `UNDATED`: a new request gets the time of the leader. */
   readonly createdMs?: number | undefined
   /** The number of this version. Missing or `UNNUMBERED`: the number after that of the previous version. */
   readonly version?: number | undefined
@@ -55,6 +55,9 @@ export const ADMIN_OWNER = ''
 
 /** The `version` of a request that has no version number, such as a pin without a name. */
 export const UNNUMBERED = 0
+
+/** The `createdMs` of a request whose writer has given no date. */
+export const UNDATED = 0
 
 /** The `modifiedIndex` of a CID that is not pinned. As `ifModifiedIndex`, it means "only if the CID is not pinned". */
 export const NOT_PINNED_INDEX = 0

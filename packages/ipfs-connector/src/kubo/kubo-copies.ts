@@ -9,6 +9,7 @@ import {
   type ApplyOptions,
   type CompleteCopy,
   type DagStat,
+  NEVER_CHECKED_MS,
   type PinToFetch,
   type IpfsCopies,
   type IpfsCopy,
@@ -199,7 +200,7 @@ export class KuboCopies {
       if (!covers(present, pin.mode)) return { state: 'missing' as const }
 
       const copy = toCopy(await this.#known(pin, options))
-      const isOnlyListed = copy.state === 'complete' && copy.checkedMs === 0 && verified !== undefined
+      const isOnlyListed = copy.state === 'complete' && copy.checkedMs === NEVER_CHECKED_MS && verified !== undefined
       return isOnlyListed ? { ...copy, ...verified, needsRecheck: true as const } : copy
     })
   }
@@ -346,7 +347,7 @@ export class KuboCopies {
       return undefined
     }
     this.#offerCanary(cid, first.byteLength)
-    return { bytes: 0, checkedMs: 0 }
+    return { bytes: 0, checkedMs: NEVER_CHECKED_MS }
   }
 
   async #verify(

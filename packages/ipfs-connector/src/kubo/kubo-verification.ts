@@ -10,7 +10,14 @@ import {
   type ListLinks,
   RAW,
 } from '@pinset/dag'
-import type { CompleteCopy, IpfsVerification, PinMode, VerifyOptions, WantedPin } from '@pinset/interface'
+import {
+  type CompleteCopy,
+  type IpfsVerification,
+  NEVER_CHECKED_MS,
+  type PinMode,
+  type VerifyOptions,
+  type WantedPin,
+} from '@pinset/interface'
 import { cidKey } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
@@ -76,7 +83,7 @@ export async function verifyOnKubo(
     remember(dags) {
       for (const { cid, hasLinks, ...copy } of dags) {
         // The size of a DAG is unknown if a skipped part of it was never checked.
-        if (copy.checkedMs > 0) checked.set(cid, mode, copy, hasLinks)
+        if (copy.checkedMs > NEVER_CHECKED_MS) checked.set(cid, mode, copy, hasLinks)
       }
       return dags.map(() => true)
     },

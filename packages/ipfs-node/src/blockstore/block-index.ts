@@ -1,3 +1,4 @@
+import { RAW } from '@pinset/dag'
 /**
  * Knows where each block is, what it links to, and which DAGs are complete.
  *
@@ -9,7 +10,7 @@
  *
  * Call the methods that change rows inside a transaction.
  */
-import { RAW } from '@pinset/dag'
+import { NEVER_CHECKED_MS } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 
@@ -143,7 +144,7 @@ export class BlockIndex {
     const rows = this.#rows(bytes)
     const stored = rows.find(isStored)
     const { pack, start, length, isDamaged = 0 } = (location ?? stored) as Location & Partial<BlockRow>
-    const checkedMs = location === undefined ? (stored?.checkedMs ?? 0) : Date.now()
+    const checkedMs = location === undefined ? (stored?.checkedMs ?? NEVER_CHECKED_MS) : Date.now()
     if (location !== undefined && stored !== undefined) this.#markDead(stored)
 
     for (const row of rows) {

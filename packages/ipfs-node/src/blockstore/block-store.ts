@@ -7,7 +7,7 @@
  *   Afterwards they have a lease, see `collect-garbage.ts`.
  */
 import { IDENTITY, isBlockOf } from '@pinset/dag'
-import { isErrno, type Logger } from '@pinset/interface'
+import { isErrno, type Logger, NEVER_CHECKED_MS } from '@pinset/interface'
 import { attempt } from '@pinset/model'
 import { allocate, release } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
@@ -141,7 +141,7 @@ export class BlockStore {
     const nowMs = Date.now()
     const stored = cids.filter((cid) => this.size(cid) !== undefined)
     const due = stored.filter(({ multihash }) => {
-      const checkedMs = this.index.locate(multihash.bytes)?.checkedMs ?? 0
+      const checkedMs = this.index.locate(multihash.bytes)?.checkedMs ?? NEVER_CHECKED_MS
       // A time in the future comes from a clock that was wrong.
       return multihash.code !== IDENTITY && (checkedMs <= sinceMs || checkedMs > nowMs)
     })

@@ -58,7 +58,7 @@ interface Source {
 /** The result of a search. */
 interface Outcome {
   readonly results: Result[]
-  problem: string
+  problem: string | undefined
 }
 
 export class Routing {
@@ -139,9 +139,9 @@ export class Routing {
   }
 
   async #searchIn(source: Source, cid: CID, wanted: AbortSignal): Promise<Outcome> {
-    if (source.backoff.isPaused) return { results: [], problem: source.backoff.problem ?? '' }
+    if (source.backoff.isPaused) return { results: [], problem: source.backoff.problem }
 
-    const outcome: Outcome = { results: [], problem: '' }
+    const outcome: Outcome = { results: [], problem: undefined }
     const { results } = outcome
     const limit = AbortSignal.timeout(TIMEOUT_MS)
     const enough = new AbortController()
@@ -166,14 +166,14 @@ export class Routing {
       else outcome.problem = toError(failed.reason).message
     }
 
-    if (results.length > 0) this.#noteHealth(source, '')
+    if (results.length > 0) this.#noteHealth(source, undefined)
     else if (!wanted.aborted && !this.#stopped.signal.aborted) this.#noteHealth(source, outcome.problem)
     return outcome
   }
 
   /** Logs a problem once, not for each search. */
-  #noteHealth(source: Source, problem: string): void {
-    if (problem === '') return source.backoff.noteSuccess()
+  #noteHealth(source: Source, problem: string | undefined): void {
+    if (problem === undefined) return source.backoff.noteSuccess()
 
     if (source.backoff.problem === undefined) {
       this.#logger.warn(`${source.name} cannot be asked which nodes have some content`, { problem })
@@ -220,7 +220,9 @@ export class Routing {
 function sentenceOf(source: string, { results, problem }: Outcome): string {
   const known = results.length
   if (known === 0) {
-    return problem === '' ? `${source} knows no node that has it` : `${source} cannot be asked who has it: ${problem}`
+    return problem === undefined
+      ? `${source} knows no node that has it`
+      : `${source} cannot be asked who has it: ${problem}`
   }
 
   const nodes = `${source} knows ${known} ${known === 1 ? 'node that has' : 'nodes that have'} it, but none can be reached`

@@ -19,6 +19,7 @@ import {
   type ReadOptions,
   RefusedError,
   SecretFilesError,
+  UNKNOWN_SOURCE,
   UNNAMED,
   type UploadFacts,
   type Visibility,
@@ -318,11 +319,11 @@ export class VisibilityGate {
   }
 
   async #findSource({ owner = ADMIN_OWNER, name }: PinRequest, { signal }: AbortOptions): Promise<string> {
-    if (name === UNNAMED) return ''
+    if (name === UNNAMED) return UNKNOWN_SOURCE
 
     await using view = await this.#components.consensus.state({ signal })
     const [settings] = await view.settings([{ owner, name }])
-    return settings?.source ?? ''
+    return settings?.source ?? UNKNOWN_SOURCE
   }
 
   /** A public pin that has waited for this content gets the blocks of a refused upload too. */

@@ -14,6 +14,7 @@ import {
   type PinRequest,
   type PinRequestId,
   SourceError,
+  UNDATED,
   UNNAMED,
 } from '@pinset/interface'
 import { cidKey, countText, inBatches, isReservedOwner, listRequests, requestIdOf } from '@pinset/model'
@@ -242,13 +243,13 @@ class ListPoll {
 
   /** Takes only harmless options. Without a visibility, a request never publishes private content. */
   #toRequest(cid: CID, listed: ListedPin | ListedPath): ListedPin {
-    const { name, mode, metadata, version, isPartial, isNewest, createdMs = 0 } = listed
+    const { name, mode, metadata, version, isPartial, isNewest, createdMs = UNDATED } = listed
     const origins = this.#source.origins ?? listed.origins
     const taken = { ...DEFAULT_PIN_OPTIONS, cid, name, mode, metadata, version, isPartial, isNewest }
     return {
       ...taken,
       owner: this.#poll.owner,
-      createdMs: createdMs > 0 && createdMs <= Date.now() ? createdMs : undefined,
+      createdMs: createdMs > UNDATED && createdMs <= Date.now() ? createdMs : undefined,
       visibility: listed.visibility === 'public' ? undefined : listed.visibility,
       origins: this.#allowsPrivate ? origins.map(originToMultiaddr) : publicOrigins(origins),
     }

@@ -11,6 +11,7 @@ import {
   type IpfsConnector,
   type ListedRequest,
   messageOf,
+  NO_PROBLEM,
   type PeerId,
   RefusedError,
   type Startable,
@@ -194,7 +195,7 @@ export class Publisher implements Startable {
     try {
       const isReadBack = await this.#exchange(publication, signal)
       const ofList = publication.isList ? this.#components.list.problem : undefined
-      const problem = ofList?.slice(0, MAX_PROBLEM_CHARACTERS) ?? ''
+      const problem = ofList?.slice(0, MAX_PROBLEM_CHARACTERS) ?? NO_PROBLEM
       this.#jobs.report({ ...before, ...(isReadBack && { lastSuccessMs: Date.now() }), problem })
       return isReadBack ? RESEND_MS : RETRY_MS
     } catch (error) {

@@ -5,7 +5,14 @@
  * not hold while the feed lists a state that has replaced another one.
  */
 import { ChangeFeed } from '@pinset/consensus/internal'
-import { type IpfsCopy, type Pin, PIN_STATUSES, type PinChange, type PinRecord } from '@pinset/interface'
+import {
+  type IpfsCopy,
+  NEVER_CHECKED_MS,
+  type Pin,
+  PIN_STATUSES,
+  type PinChange,
+  type PinRecord,
+} from '@pinset/interface'
 import { allocationsOf, cidKey, isShard, shardsOf } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
@@ -325,5 +332,5 @@ function matchesPin(row: KnownCopy, { mode }: Pin): boolean {
 }
 
 function isVerified(copy: IpfsCopy | undefined): boolean {
-  return copy?.state === 'complete' && copy.checkedMs > 0
+  return copy?.state === 'complete' && copy.checkedMs > NEVER_CHECKED_MS
 }

@@ -4,7 +4,7 @@
  *
  * An unfinished download waits for only one verified copy. Otherwise, full peers could wait for each other's room.
  */
-import { IpfsError } from '@pinset/interface'
+import { IpfsError, NEVER_CHECKED_MS } from '@pinset/interface'
 import { verifyCopies } from '@pinset/members'
 import { pinStored } from '@pinset/model'
 
@@ -122,7 +122,7 @@ async function keepStored(
     if (copy.state === 'missing') continue
 
     if (copy.state === 'damaged') stored.set(job, 'incomplete')
-    else stored.set(job, copy.checkedMs === 0 ? 'unchecked' : 'verified')
+    else stored.set(job, copy.checkedMs === NEVER_CHECKED_MS ? 'unchecked' : 'verified')
   }
   return stored
 }

@@ -10,6 +10,7 @@ import {
   type IpfsCopy,
   type IpfsVerification,
   MAX_DAMAGED_LISTED,
+  NEVER_CHECKED_MS,
   type Pin,
   UNNAMED,
   type VerifyOptions,
@@ -199,7 +200,9 @@ export class Verifier {
     if (copy.state !== 'complete') return void (await this.lost([{ cid, state: copy.state }]))
 
     // A Kubo knows no time after a check that has skipped blocks.
-    if (copy.checkedMs > 0) await this.#context.store.send([{ cid, event: { kind: 'woken', reason: 'repair', mode } }])
+    if (copy.checkedMs > NEVER_CHECKED_MS) {
+      await this.#context.store.send([{ cid, event: { kind: 'woken', reason: 'repair', mode } }])
+    }
   }
 
   async #checkForRelease(check: ReleaseCheck, sinceMs: number): Promise<void> {
@@ -273,7 +276,7 @@ export class Verifier {
 
 /** A time in the future comes from a clock that was wrong, so it does not count. */
 function isCheckedSince({ checkedMs }: CompleteCopy, sinceMs: number): boolean {
-  return checkedMs >= Math.max(1, sinceMs) && checkedMs <= Date.now()
+  return checkedMs > NEVER_CHECKED_MS && checkedMs >= sinceMs && checkedMs <= Date.now()
 }
 
 function checkKey({ pin, releaseId, bases }: ReleaseCheck): string {

@@ -1,6 +1,6 @@
 /** One row for each name. A column that would be empty on this page is left out. */
 import type { ListedName } from '@pinset/client'
-import { UNNAMED } from '@pinset/interface'
+import { UNDATED, UNNAMED } from '@pinset/interface'
 import { bytesText, countText, numberText, ownerToName } from '@pinset/model'
 import type { JSX, RenderableProps } from 'preact'
 
@@ -63,8 +63,8 @@ const COLUMNS: readonly Column<Row>[] = [
   {
     title: 'Added',
     class: 'added',
-    isNeeded: ({ createdMs }) => createdMs > 0,
-    cell: ({ createdMs }) => createdMs > 0 && <Time ms={createdMs} />,
+    isNeeded: ({ createdMs }) => createdMs !== UNDATED,
+    cell: ({ createdMs }) => createdMs !== UNDATED && <Time ms={createdMs} />,
   },
 ]
 

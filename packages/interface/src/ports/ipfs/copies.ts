@@ -163,8 +163,7 @@ export interface NodePolicy {
 /**
  * The content of one pin on the node.
  *
- * - `complete`: the node has the pin, and no damage is known. `checkedMs` is 0 if the blocks of a Kubo were not checked
- *   yet.
+ * - `complete`: the node has the pin, and no damage is known. On a Kubo, `checkedMs` may be `NEVER_CHECKED_MS`.
  * - `damaged`: the node has the pin, but a block is missing or does not match its hash.
  * - `missing`: the node has no pin, or only a direct one for a recursive pin.
  *

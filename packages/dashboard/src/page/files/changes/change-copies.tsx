@@ -1,5 +1,6 @@
-/** Sets how many machines keep some names. */
 import type { ListedRequest } from '@pinset/client'
+/** Sets how many machines keep some names. */
+import { ALL_PEERS } from '@pinset/interface'
 import { countText } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
@@ -10,16 +11,13 @@ import { versionText } from '../../text.ts'
 import { runBatch, subjectOf } from './batch.tsx'
 import { type ChangeProps, readVersions, type Target, TargetList, writeEach } from './targets.tsx'
 
-/** The replication factor for all machines, also those that join later. */
-const ALL = -1
-
 /** @param shown - the open version. Its number of copies is chosen at first. */
 export function ChangeCopies(props: ChangeProps & { readonly shown?: ListedRequest }): JSX.Element {
   const { targets, onSuccess, shown } = props
   const [chosen, setChosen] = useState(shown?.replicationFactorMax)
   const subject = subjectOf(targets)
   const counts = cluster.members.value.map((_, at) => at + 1)
-  const choices = shown?.isSharded === true ? counts : [...counts, ALL]
+  const choices = shown?.isSharded === true ? counts : [...counts, ALL_PEERS]
 
   const run: Action = async (field, task) => {
     const copies = Number(field('copies'))
@@ -66,15 +64,15 @@ async function checkCopies(copies: number, target: Target, signal: AbortSignal):
     if (version.replicationFactorMax !== copies) {
       throw new Error(`somebody has added or changed ${versionText(version)} in the meantime. Repeat this.`)
     }
-    if (copies === ALL || version.isSharded === true) continue
+    if (copies === ALL_PEERS || version.isSharded === true) continue
 
-    const kept = version.allocations.length || ALL
-    if (kept === ALL || kept > copies) {
+    const kept = version.allocations.length || ALL_PEERS
+    if (kept === ALL_PEERS || kept > copies) {
       throw new Error(`it is set, but another pin keeps the content of ${versionText(version)} on ${copiesText(kept)}.`)
     }
   }
 }
 
 function copiesText(copies: number): string {
-  return copies === ALL ? 'all machines' : countText(copies, 'machine')
+  return copies === ALL_PEERS ? 'all machines' : countText(copies, 'machine')
 }

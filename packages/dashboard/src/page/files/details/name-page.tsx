@@ -1,6 +1,6 @@
 /** One name: the files of one version, all versions, the copies, and who gets the content. */
 import type { ListedRequest } from '@pinset/client'
-import { ADMIN_OWNER, type Pin, UNNAMED } from '@pinset/interface'
+import { ADMIN_OWNER, type Pin, UNDATED, UNNAMED, UNNUMBERED } from '@pinset/interface'
 import { bytesText, isReservedOwner, ownerToName } from '@pinset/model'
 import type { JSX } from 'preact'
 
@@ -98,9 +98,9 @@ function Facts({ shown }: { readonly shown: ListedRequest }): JSX.Element {
   const bytes = shown.bytes ?? statuses.all.value.get(shown.cid.toString())?.bytes
   return (
     <p class="facts soft">
-      {version > 0 && <span>Version {version}</span>}
+      {version !== UNNUMBERED && <span>Version {version}</span>}
       {bytes !== undefined && <span>{bytesText(bytes)}</span>}
-      {createdMs > 0 && (
+      {createdMs !== UNDATED && (
         <span>
           Added <Time ms={createdMs} />
         </span>

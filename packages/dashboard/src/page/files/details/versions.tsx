@@ -1,6 +1,6 @@
 /** The versions of a name, and the buttons that roll back and remove them. */
 import { ApiError, type ListedRequest } from '@pinset/client'
-import { ADMIN_OWNER, KEEP_ALL, UNNAMED } from '@pinset/interface'
+import { ADMIN_OWNER, KEEP_ALL, UNDATED, UNNAMED } from '@pinset/interface'
 import { bytesText, countText, numberText, ownerToName } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
@@ -50,7 +50,7 @@ export function Versions(props: VersionProps & { readonly others: readonly Liste
             <a href={hashOf(each)} aria-current={each === shown}>
               <strong>{isNamed ? `Version ${each.version}` : ownerToName(each.owner)}</strong>{' '}
               <span class="soft">
-                {each.createdMs > 0 && <Time ms={each.createdMs} />}
+                {each.createdMs !== UNDATED && <Time ms={each.createdMs} />}
                 {each.isPartial && ', partial'}
                 {each.successor !== null && ', being replaced'}
               </span>{' '}
@@ -71,7 +71,7 @@ export function Versions(props: VersionProps & { readonly others: readonly Liste
           These are the newest {numberText(MAX_VERSIONS)}. <code>pinset versions</code> lists all.
         </p>
       )}
-      {keep > 0 && <p class="soft">The cluster keeps only the newest {countText(keep, 'version')}.</p>}
+      {keep !== KEEP_ALL && <p class="soft">The cluster keeps only the newest {countText(keep, 'version')}.</p>}
       {otherNames.length > 0 && (
         <p class="soft">The same content is also pinned as {allOf(otherNames.map(labelOf))}.</p>
       )}
