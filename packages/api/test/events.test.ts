@@ -1,10 +1,20 @@
-import { DEFAULT_PIN_OPTIONS, RevisionGoneError, RevisionTimeoutError } from '@pinset/interface'
+import {
+  ALL_PEERS,
+  DEFAULT_PIN_OPTIONS,
+  type Placement,
+  RevisionGoneError,
+  RevisionTimeoutError,
+  UNNUMBERED,
+} from '@pinset/interface'
+import { mergeRequests } from '@pinset/model'
 import { Agent, request as httpRequest, type IncomingMessage } from 'node:http'
+import { Readable } from 'node:stream'
 import { describe, expect, it } from 'vitest'
 
 import { cidOf, json, send, until } from '../../../test/support/peers/index.ts'
 import { fail, override } from '../../../test/support/peers/overrides.ts'
 import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
+import { ownEvents } from '../src/access/owner-events.ts'
 
 const shared = await shareCluster()
 const { cluster, startApi, tokenOf, peerIds: PEERS } = shared
@@ -162,5 +172,25 @@ describe('GET /events', () => {
     reader.response.resume()
     await until(() => taken === all.length)
     reader.response.destroy()
+  })
+})
+
+describe('ownEvents', () => {
+  it('tells an owner that another owner has sharded a pin that was on all peers', async () => {
+    const cid = await cidOf('both')
+    const everywhere = { replicationFactorMin: ALL_PEERS, replicationFactorMax: ALL_PEERS }
+    const request = { ...DEFAULT_PIN_OPTIONS, ...everywhere, cid, createdMs: 1, version: UNNUMBERED, isPartial: false }
+    const requests = ['alice', 'bob'].map((owner) => ({ ...request, owner }))
+    const before = { pin: mergeRequests(requests, { placement: { kind: 'everywhere' } }), requests, modifiedIndex: 1 }
+    const eventsOfAlice = (placement: Placement): Promise<unknown[]> => {
+      const pin = mergeRequests(requests, { placement })
+      const event = { kind: 'pin', revision: 2, owners: ['bob'], before, pin, requests, isNew: false }
+      return Array.fromAsync(ownEvents(Readable.from([event]), 'alice'))
+    }
+
+    expect(await eventsOfAlice({ kind: 'everywhere' })).toEqual([])
+    expect(await eventsOfAlice({ kind: 'shards', shards: [cid] })).toMatchObject([
+      { pin: { placement: { kind: 'shards' } } },
+    ])
   })
 })

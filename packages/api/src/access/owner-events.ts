@@ -46,6 +46,7 @@ function ownChange(change: PinsetChange, owner: string): PinsetChange | undefine
 
   const isSame =
     before !== undefined &&
+    pin.placement.kind === before.placement.kind &&
     allocationsOf(pin).join() === allocationsOf(before).join() &&
     visibilityOf(pin) === visibilityOf(before)
   if (isSame && !isOwn) return undefined

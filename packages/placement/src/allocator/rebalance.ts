@@ -4,7 +4,7 @@
  * The load of a peer is computed from the allocations, and not from its reports. So it is the same before and after the
  * content has moved, and a second plan is empty. Reports only limit what a peer can get.
  */
-import { ALL_PEERS, type PeerId, type Pin, type RebalancePlan } from '@pinset/interface'
+import type { PeerId, Pin, RebalancePlan } from '@pinset/interface'
 import { allocationsOf, cidKey, sumBy } from '@pinset/model'
 import { pause } from '@pinset/resources'
 
@@ -112,9 +112,9 @@ export class Rebalancer {
     if (known !== undefined && group !== undefined) return
 
     const { bytes } = group ?? pin
-    if (allocations.length > 0) {
+    if (pin.placement.kind === 'peers') {
       this.#units.push({ key: group ?? cidKey(cid), baseline, bytes, holders: baseline.holders })
-    } else if (max === ALL_PEERS && pin.placement.kind !== 'shards') {
+    } else if (pin.placement.kind === 'everywhere') {
       for (const disk of this.#disks) disk.loadBytes += bytes ?? 0
     }
   }

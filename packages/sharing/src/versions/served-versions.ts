@@ -20,6 +20,7 @@ import {
   awaitsProvenance,
   cidKey,
   countNodes,
+  isAllocatedTo,
   listRequests,
   nameKey,
   SAFE_COPIES,
@@ -243,8 +244,7 @@ export class ServedVersions implements Startable {
     const { consensus, reports, rpc } = this.#components
     const { members, peerId: self } = consensus.status()
     const reachable = members.flatMap(({ peerId, reachable }) => (reachable || peerId === self ? peerId : []))
-    const holdersOf = ({ allocations }: Part): readonly PeerId[] =>
-      reachable.filter((peerId) => allocations.length === 0 || allocations.includes(peerId))
+    const holdersOf = (part: Part): readonly PeerId[] => reachable.filter((peerId) => isAllocatedTo(part, peerId))
 
     const cids = parts.map(({ cid }) => cid)
     const signal = AbortSignal.timeout(MEMBER_WAIT_MS)
