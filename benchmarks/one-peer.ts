@@ -16,6 +16,7 @@ import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 
 import { PINSET, SpawnedCluster, until } from '../test/support/processes/spawned-cluster.ts'
+import { count } from './support/comparison.ts'
 import { writeList } from './support/pin-list.ts'
 import { cidOfNumber } from './support/pins.ts'
 import { say, secondsSince } from './support/script.ts'
@@ -28,7 +29,7 @@ const { values } = parseArgs({
     all: { type: 'boolean', default: false },
   },
 })
-const pins = Number(values.pins)
+const pins = count('--pins', values.pins, 100_000_000)
 
 await using cluster = new SpawnedCluster()
 cluster.program = values.program
@@ -50,10 +51,11 @@ if (values.all) {
 
 async function run(...args: readonly string[]): Promise<void> {
   const before = cpuSecondsOf(peer)
-  const { text, lastNote } = await runCommand(peer, args).catch((error: Error) => ({
-    text: 'failed',
-    lastNote: error.message.slice(0, 500),
-  }))
+  const { text, lastNote } = await runCommand(peer, args).catch((error: Error) => {
+    // The other steps still run, because the import may have taken hours.
+    process.exitCode = 1
+    return { text: 'failed', lastNote: error.message.slice(0, 500) }
+  })
   say(`\npinset ${args.filter((word) => !word.includes('/')).join(' ')}: ${text}`)
   if (lastNote !== '') say(`  ${lastNote}`)
   printPeer(before)
