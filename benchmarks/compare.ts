@@ -9,8 +9,8 @@
  *
  * Each round has two new clusters. They take turns at each step, so that a change in the load of the machine hits both.
  * A ratio is the median of the ratios of all turns. CPU times are those of the commands, the peers and their nodes
- * together. `--scale` multiplies all sizes, and `--quick` uses tiny ones. The exit code is 1 if a step is more than 10
- * % slower. Needs Linux. Run nothing else meanwhile.
+ * together. `--scale` multiplies all sizes, and `--quick` uses tiny ones. The exit code is 1 if a step is more than
+ * 10 % slower. Needs Linux. Run nothing else meanwhile.
  */
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'

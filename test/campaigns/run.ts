@@ -22,7 +22,8 @@ const [name = '', ...args] = process.argv.slice(2)
 const nodeOptions = CAMPAIGNS.get(name)
 if (nodeOptions === undefined) {
   const names = [...CAMPAIGNS.keys()].join(', ')
-  process.stderr.write(`usage: npm run campaign -- NAME [OPTION …]\nNAME is one of: ${names}\n`)
+  process.stderr.write(`usage: npm run campaign -- NAME [--help | OPTION …]\nNAME is one of: ${names}\n`)
+  process.stderr.write('test/README.md says what each one does.\n')
   process.exit(2)
 }
 

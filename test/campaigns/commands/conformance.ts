@@ -3,13 +3,15 @@
  * docs/DIVERGENCE.md explains the arguments and the expected failures.
  */
 import { resolve } from 'node:path'
-import { parseArgs } from 'node:util'
 
+import { parseOptions } from '../../../scripts/usage.ts'
 import { addFixtures, GROUPS, runGroup } from '../../compatibility/conformance/gateway.ts'
 import { PINNING_CHECKS, runPinningSuite } from '../../compatibility/conformance/pinning-service.ts'
 import { SpawnedCluster } from '../../support/processes/spawned-cluster.ts'
 
-const { values } = parseArgs({ options: { 'gateway-tests': { type: 'string' }, spec: { type: 'string' } } })
+const { values } = parseOptions(import.meta.filename, {
+  options: { 'gateway-tests': { type: 'string' }, spec: { type: 'string' } },
+})
 if (values['gateway-tests'] === undefined) {
   console.error('Name the test program of gateway-conformance with --gateway-tests; see docs/DIVERGENCE.md.')
   process.exit(2)

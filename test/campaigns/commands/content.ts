@@ -7,11 +7,11 @@
  * npm run campaign -- content --seed 1 --seeds 20
  * npm run campaign -- content --seed 7 --rounds 1 --no-scrub  must fail
  */
-import { parseArgs } from 'node:util'
 
+import { parseOptions } from '../../../scripts/usage.ts'
 import { runContentCampaign } from '../processes/content-campaign.ts'
 
-const { values } = parseArgs({
+const { values } = parseOptions(import.meta.filename, {
   allowNegative: true,
   options: {
     seed: { type: 'string', default: String(Date.now() % 100_000) },

@@ -1,7 +1,14 @@
 /** Sends many damaged requests to an API: `npm run campaign -- damaged-requests [COUNT] [SEED]`. */
 import { sendMutated } from '../../../packages/api/test/mutated-requests.ts'
+import { parseOptions } from '../../../scripts/usage.ts'
 
-const [count = 5000, seed = Date.now() % 1_000_000] = process.argv.slice(2).map(Number)
+const { positionals } = parseOptions(import.meta.filename, { allowPositionals: true })
+const [count = 5000, seed = Date.now() % 1_000_000] = positionals.map(Number)
+if (![count, seed].every(Number.isSafeInteger) || count < 1) {
+  process.stderr.write('campaign: COUNT and SEED are whole numbers, such as 5000 7\n')
+  process.exit(2)
+}
+
 const heapMb = (): number => {
   globalThis.gc?.()
   return Math.round(process.memoryUsage().heapUsed / 1e6)

@@ -8,13 +8,13 @@
  * npm run campaign -- power --program ../old/packages/cli/bin/pinset.js  another build
  */
 import { resolve } from 'node:path'
-import { parseArgs } from 'node:util'
 
+import { parseOptions } from '../../../scripts/usage.ts'
 import { runPowerCampaign } from '../processes/power-campaign.ts'
 import { canCutPower } from '../processes/power-faults.ts'
 import { MOMENTS, planOf } from '../processes/power-plan.ts'
 
-const { values } = parseArgs({
+const { values } = parseOptions(import.meta.filename, {
   options: {
     seed: { type: 'string', default: String(Date.now() % 100_000) },
     cuts: { type: 'string', default: '10' },

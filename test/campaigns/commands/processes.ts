@@ -5,11 +5,11 @@
  *
  * npm run campaign -- processes --steps 200 --seed 7
  */
-import { parseArgs } from 'node:util'
 
+import { parseOptions } from '../../../scripts/usage.ts'
 import { runCampaign } from '../processes/campaign.ts'
 
-const { values } = parseArgs({
+const { values } = parseOptions(import.meta.filename, {
   options: {
     steps: { type: 'string', default: '200' },
     seed: { type: 'string', default: String(Date.now() % 100_000) },
