@@ -10,7 +10,10 @@ import type { Connection, Protocol } from './network/network.ts'
 import { createSendWindowGroup } from './network/send-window.ts'
 import { createFrameStream, type ProtocolContext } from './protocol-context.ts'
 
-const PROTOCOL_VERSION = 1
+/**
+ * Builds before the first release have version 1. They read the same log entries in other ways, so they cannot join.
+ */
+const PROTOCOL_VERSION = 2
 
 export interface Side {
   readonly peer: PeerId
