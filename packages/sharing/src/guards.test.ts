@@ -7,6 +7,7 @@ import { startConsensus } from '../../members/test/support/solo-consensus.ts'
 import { DOMAIN_EXTENSION, DOMAINS } from './domains/domain-table.ts'
 import { withoutRevocableRows } from './grants.ts'
 import { startAfterHold } from './guarded-ports.ts'
+import { PUBLICATION_EXTENSION, PUBLICATIONS } from './ipns/publication-table.ts'
 
 async function startWithDomains(...hosts: readonly string[]) {
   const consensus = await startConsensus({ extensions: [DOMAIN_EXTENSION] })
@@ -39,6 +40,16 @@ describe('a table that grants access', () => {
     isDecided = true
     const both = ['kept.test', 'revoked.test']
     expect(await readKeys()).toEqual([both, both])
+  })
+
+  it('lacks a publication while an unapplied entry may remove it', async () => {
+    const consensus = await startConsensus({ extensions: [PUBLICATION_EXTENSION] })
+    const publication = { ipnsName: 'k51', owner: '', name: 'site', isList: false, privateKey: 'key', epoch: 1 }
+    await consensus.logChange(PUBLICATION_EXTENSION, { kind: 'add', ...publication })
+    const key = PUBLICATION_EXTENSION.restricts({ kind: 'remove', ipnsName: 'k51' })
+    const mayChange: UnappliedEntries['mayChange'] = (subject) => subject.kind === 'extension' && subject.key === key
+
+    expect(withoutRevocableRows(consensus, { mayChange }, [PUBLICATION_EXTENSION]).all(PUBLICATIONS).size).toBe(0)
   })
 
   it('is the only kind of table that loses rows if the log cannot be read', async () => {

@@ -15,10 +15,10 @@ export const IPNS_FEATURE: Feature = {
   extension: PUBLICATION_EXTENSION,
   create(peer) {
     const { cluster, consensus, ipfs, logger, peerId, rpc, served } = peer
-    const hasList = (): boolean => [...consensus.all(PUBLICATIONS).values()].some(({ isList }) => isList)
+    const hasList = (): boolean => [...consensus.allApplied(PUBLICATIONS).values()].some(({ isList }) => isList)
     const list = new ListBuilder(peer, hasList)
     const names = new NameProblems(peer, () =>
-      [...consensus.all(PUBLICATIONS).values()].filter(({ isList }) => !isList),
+      [...consensus.allApplied(PUBLICATIONS).values()].filter(({ isList }) => !isList),
     )
     const publisher = new Publisher({ cluster, consensus, ipfs, list, logger, names, rpc, served }, peerId)
     const publications = new Publications(peer, publisher)

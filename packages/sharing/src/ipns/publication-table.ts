@@ -1,13 +1,14 @@
 /** The IPNS names that the cluster signs. A record replaces only the record that its signer has seen. */
-import { type Extension, refused } from '@pinset/consensus/internal'
+import { refused } from '@pinset/consensus/internal'
 import type { Publication } from '@pinset/endpoints'
 import { type ChangeOutcome, PIN_LIMITS, USER_LIMITS } from '@pinset/interface'
 import { createCodec, field, type ValueOf } from '@pinset/protocol'
-import type { ApplyContext, Table } from '@pinset/replica'
+import type { ApplyContext } from '@pinset/replica'
 import { MAX_RECORD_BYTES } from '@pinset/sources'
 import * as z from 'zod'
 
 import { pinset as pb } from '../../generated/messages.js'
+import type { GrantingExtension, GrantTable } from '../feature.ts'
 
 /** A publication in the replicated state. */
 export interface StoredPublication extends Publication {
@@ -51,14 +52,21 @@ const publicationChange = field.oneof({ add, sign, remove: ['ipnsName', ipnsName
 export type PublicationChange = ValueOf<typeof publicationChange>
 
 /** By IPNS name. */
-export const PUBLICATIONS: Table<StoredPublication> = { name: 'publication', inMemory: true, ...publicationRow }
+export const PUBLICATIONS: GrantTable<StoredPublication> = {
+  name: 'publication',
+  inMemory: true,
+  sync: true,
+  ...publicationRow,
+}
 
-export const PUBLICATION_EXTENSION: Extension<PublicationChange> = {
+export const PUBLICATION_EXTENSION: GrantingExtension<PublicationChange> = {
   name: 'publication',
   tables: [PUBLICATIONS],
   namedTables: [PUBLICATIONS],
+  grants: [PUBLICATIONS],
   codec: createCodec('publication change', pb.PublicationChange, publicationChange),
   apply: changePublication,
+  restricts: (change) => (change.kind === 'remove' ? change.ipnsName : undefined),
 }
 
 const UNSIGNED = { record: new Uint8Array(), cid: '', value: '', sequence: '0', expiresMs: 0 }

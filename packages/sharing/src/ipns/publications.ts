@@ -32,7 +32,7 @@ export class Publications {
 
   /** Returns all publications, sorted by name. Reads only memory. */
   list(): readonly PublicationStatus[] {
-    const all = [...this.#peer.consensus.all(PUBLICATIONS).values()].sort((a, b) => (a.name < b.name ? -1 : 1))
+    const all = [...this.#peer.consensus.allApplied(PUBLICATIONS).values()].sort((a, b) => (a.name < b.name ? -1 : 1))
     return all.map((each) => this.#publisher.describe(each))
   }
 
@@ -75,12 +75,14 @@ export class Publications {
     }
     if (!isList) await checkPublishable(this.#peer, { owner, name, allowSecrets }, options)
 
-    const present = [...consensus.all(PUBLICATIONS).values()].find((each) => each.owner === owner && each.name === name)
+    const all = consensus.allApplied(PUBLICATIONS)
+    const present = [...all.values()].find((each) => each.owner === owner && each.name === name)
     const privateKey = given.privateKey ?? present?.privateKey ?? (await createKey())
     const ipnsName = await keyToName(privateKey)
 
     const { maxPublications: max } = PUBLICATION_LIMITS
-    if (!consensus.all(PUBLICATIONS).has(ipnsName) && consensus.all(PUBLICATIONS).size >= max) {
+    const counted = consensus.allApplied(PUBLICATIONS)
+    if (!counted.has(ipnsName) && counted.size >= max) {
       throw new RefusedError(`the cluster has the maximum of ${max} IPNS names; end one with \`pinset unpublish\``)
     }
 
