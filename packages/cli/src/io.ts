@@ -5,7 +5,13 @@ import type { Readable, Writable } from 'node:stream'
 /** Functions that create and run a peer. */
 export type PeerModule = Pick<
   typeof peer,
-  'hasPeer' | 'initPeer' | 'startPeer' | 'recoverCluster' | 'readBackupPins' | `salvage${'Backup' | 'Blocks' | 'Pins'}`
+  | 'checkBackupFile'
+  | 'hasPeer'
+  | 'initPeer'
+  | 'startPeer'
+  | 'recoverCluster'
+  | 'readBackupPins'
+  | `salvage${'Backup' | 'Blocks' | 'Pins'}`
 >
 
 /**

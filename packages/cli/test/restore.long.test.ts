@@ -191,6 +191,21 @@ describe('a backup', { timeout: 60_000 }, () => {
     expect(stderr).toContain('recorded 1 pin, had 5 pins already')
   })
 
+  it('is refused by the dry run too if a newer release has written it', async () => {
+    const directory = join(parent, 'newer')
+    await pinset(directory, ['cluster', 'restore', file])
+    await using restored = await openStoppedPeer(directory)
+    await using snapshot = await restored.storage.state.snapshot()
+    const newer = { ...snapshot, meta: { ...snapshot.meta, operationVersion: 99 }, rows: () => snapshot.rows() }
+    const path = join(parent, 'newer.backup')
+    await writeFile(path, writeBackupFile(newer, restored.storage.identity.clusterId))
+
+    for (const flags of [[], ['--dry-run']]) {
+      const ran = await pinset(join(parent, 'empty'), ['cluster', 'restore', ...flags, path])
+      expect(ran).toMatchObject({ code: 1, stderr: expect.stringContaining('a newer release') })
+    }
+  })
+
   it('leaves no peer if the restore is interrupted', async () => {
     const directory = join(parent, 'interrupted')
     const backup = (async function* () {

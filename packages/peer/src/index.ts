@@ -4,7 +4,7 @@
  * @module `@pinset/peer`
  */
 export type { Admit } from '@pinset/consensus'
-export { readBackupPins } from './backups/backup-pins.ts'
+export { checkBackupFile, readBackupPins } from './backups/backup-pins.ts'
 export type { BootstrapOptions } from '@pinset/replica/internal'
 export { type InitializedPeer, type InitMode, initPeer, type InitPeerOptions } from './offline/init-peer.ts'
 export { recoverCluster, type RecoverClusterOptions, type RecoveryPlan } from './offline/recover-cluster.ts'

@@ -5,7 +5,7 @@ import { CommandError } from '../command-error.ts'
 import type { Command } from '../command.ts'
 import { findRunningPeer, namedApi } from '../connection/target.ts'
 import type { Context } from '../context.ts'
-import { backupToLines, explainDamage } from '../files/backup-pins.ts'
+import { explainDamage } from '../files/backup-pins.ts'
 import { ListFile } from '../files/list-file.ts'
 import { withDataOption } from '../output/format.ts'
 
@@ -62,8 +62,8 @@ async function restore(context: Context, path: string, { force = false, dryRun =
 }
 
 async function checkBackup(context: Context, file: ListFile): Promise<void> {
-  let pins = 0
-  for await (const { length } of backupToLines(context, file.chunks())) pins += length
+  const { checkBackupFile } = await context.io.loadPeer()
+  const pins = await checkBackupFile(file.chunks()).catch(explainDamage)
   await context.print(
     { pins },
     `The backup is complete, and has ${countText(pins, 'pin')}. Pins with the same CID count as one in the status.`,
