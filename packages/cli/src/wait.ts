@@ -4,7 +4,7 @@
  * It polls one peer: at least every 100 ms at first, and less often in a long wait. If an attempt on a peer fails, it
  * shows the error and waits on, because that peer tries again.
  */
-import type { AddedRoot } from '@pinset/client'
+import { type AddedRoot, ApiUnreachableError } from '@pinset/client'
 import { type GlobalPinInfo, NO_ERROR, NotFoundError, type PeerInfo, type Pin, UNNAMED } from '@pinset/interface'
 import {
   backoffMs,
@@ -86,8 +86,8 @@ const MOST_MISSING = 5
  * Polls the status of a pin until enough peers have reached the target, and shows the progress.
  *
  * @returns the final status, and a sentence about it.
- * @throws {CommandError} with exit code 62 when `timeoutMs` is over, or when only full peers lack the pin. With exit
- *   code 1 when the target is `pinned`, but the pin was removed.
+ * @throws {CommandError} with exit code 62 when `timeoutMs` is over, when the polled peer stops responding, or when only
+ *   full peers lack the pin. With exit code 1 when the target is `pinned`, but the pin was removed.
  */
 export async function waitForStatus(
   context: Context,
@@ -162,6 +162,11 @@ export async function waitForStatus(
       const reached = progress === undefined ? `the status of ${label} is not known` : `${label} is ${progress.text}`
       const message = `waited ${(options.timeoutMs ?? 0) / 1000} s: ${reached}`
       throw new CommandError(`${message}; ${rest}`, { cause: error, exitCode: EXIT.timedOut })
+    }
+    if (error instanceof ApiUnreachableError && !context.signal.aborted) {
+      const copies = `the copies of ${label} are not confirmed, so keep your own files`
+      const message = options.target === 'pinned' ? copies : `the status of ${label} is not known`
+      throw new CommandError(`${message}; ${rest}`, { cause: error, details: [error.message], exitCode: EXIT.timedOut })
     }
     if (!context.signal.aborted) throw error
 

@@ -7,7 +7,7 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { rmSync } from 'node:fs'
 import { chmod, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
-import { createServer } from 'node:http'
+import { createServer, request } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -18,6 +18,7 @@ import { cidOf, jsonLines, type Ran, startPeer } from '../../../test/support/pee
 import { fail, override, recordAllCalls } from '../../../test/support/peers/overrides.ts'
 import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 import { isRoot, isWindows } from '../../../test/support/tools.ts'
+import { startServer } from '../../ipfs-node/test/test-servers.ts'
 import { DOES_NOT_FIT } from '../../tracker/src/workers/attempts.ts'
 import { against, withoutRoot } from './cli-fixture.ts'
 
@@ -329,6 +330,23 @@ describe('the wait for a second copy', () => {
     expect(ran.code).toBe(62)
     expect(ran.stderr).toMatch(/waited.txt was added, but only 1 peer has it.*\n.*p1 does not answer\n.*p2 does not/u)
     expect((await records()).size).toBe(1)
+  })
+
+  it('says that the content was added if its own peer goes away during the wait', async () => {
+    const statusPath = `/pins/${String(await cidOf('waited'))}`
+    const url = await startServer((incoming, response) => {
+      const { url: path = '', method, headers } = incoming
+      if (path.startsWith(statusPath)) return void response.destroy()
+
+      const forwarded = request(shared.url + path, { method, headers }, (answer) =>
+        answer.pipe(response.writeHead(answer.statusCode ?? 500, answer.headers)),
+      )
+      incoming.pipe(forwarded)
+    })
+    const ran = await add('--api', url)
+
+    expect(ran.code).toBe(62)
+    expect(ran.stderr).toMatch(/waited.txt are not confirmed.*keep your own files.*stays in the pinset/u)
   })
 
   it('ends --wait if a peer that must have the pin is full', async () => {
