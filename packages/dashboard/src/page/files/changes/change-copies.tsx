@@ -1,5 +1,5 @@
-import type { ListedRequest } from '@pinset/client'
 /** Sets how many machines keep some names. */
+import type { ListedRequest } from '@pinset/client'
 import { ALL_PEERS } from '@pinset/interface'
 import { countText } from '@pinset/model'
 import type { JSX } from 'preact'
