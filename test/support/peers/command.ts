@@ -59,6 +59,7 @@ export async function runCommand(argv: readonly string[], options: RunOptions = 
     ),
     interrupt: options.interrupt ?? new AbortController().signal,
     loadPeer: async () => ({
+      checkBackupFile: unexpected,
       hasPeer,
       initPeer: unexpected,
       startPeer: unexpected,
