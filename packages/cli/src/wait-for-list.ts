@@ -2,6 +2,7 @@
  * Waits for the content of a list of pins. Each round asks about the missing pins in batches. While they are a large
  * part of the pinset, a round lists all pins instead, which costs much less for each pin.
  */
+import { ApiUnreachableError } from '@pinset/client'
 import { PIN_STATUS } from '@pinset/endpoints'
 import { type GlobalPinInfo, NO_ERROR, type PinInfo, UNNAMED } from '@pinset/interface'
 import { cidText, countCopies, countProgress, countText, isAllocatedTo } from '@pinset/model'
@@ -75,8 +76,8 @@ interface StatusJson {
 /**
  * Waits until the pins have all their copies. Prints which pins are verified, however the wait ends.
  *
- * @throws {CommandError} with exit code 62 when some pins lack a copy at the time limit, or after a time without
- *   progress.
+ * @throws {CommandError} with exit code 62 when some pins lack a copy at the time limit, after a time without progress,
+ *   or when the polled peer stops responding.
  */
 export async function waitForList(
   context: Context,
@@ -86,10 +87,15 @@ export async function waitForList(
   const signal = AbortSignal.any([context.signal, ...(timeoutMs === undefined ? [] : [AbortSignal.timeout(timeoutMs)])])
   const wait = new ListWait(context, pins)
 
+  const details: string[] = []
   try {
     await wait.run(graceMs, { minRevision, signal })
   } catch (error) {
-    if (!signal.aborted || context.io.interrupt.aborted) throw error
+    if (context.io.interrupt.aborted) throw error
+    if (!signal.aborted) {
+      if (!(error instanceof ApiUnreachableError)) throw error
+      details.push(error.message)
+    }
   } finally {
     context.progress.remove()
     await wait.print()
@@ -99,7 +105,7 @@ export async function waitForList(
   if (wait.missing.size === 0) return
   throw new CommandError(
     `stopped waiting for ${countText(wait.missing.size, 'pin')}; keep the old copies. The peers go on; to check again, run the same command`,
-    { exitCode: EXIT.timedOut },
+    { details, exitCode: EXIT.timedOut },
   )
 }
 

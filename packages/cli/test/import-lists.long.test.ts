@@ -14,6 +14,7 @@ import {
   type RunOptions,
   startPeer,
 } from '../../../test/support/peers/index.ts'
+import { startServer } from '../../ipfs-node/test/test-servers.ts'
 import { Context } from '../src/context.ts'
 import { waitForList } from '../src/wait-for-list.ts'
 
@@ -124,5 +125,21 @@ describe('state import on a real peer', { timeout: 120_000 }, () => {
     const pins = cids.map((cid) => ({ cid: CID.parse(cid) }))
     await expect(waitForList(context, pins, { minRevision: 0, graceMs: 0 })).rejects.toMatchObject({ exitCode: 62 })
     expect(String(stdout.read())).toMatch(/no data has come yet.*the pin was removed/su)
+  })
+
+  it('says to keep the old copies if its own peer goes away during the wait', async () => {
+    const context = new Context({
+      env: { PINSET_API: await startServer((_, response) => response.destroy()) },
+      stdin: new PassThrough(),
+      stdout: new PassThrough(),
+      stderr: new PassThrough(),
+      interrupt: new AbortController().signal,
+      loadPeer: () => Promise.reject(new Error('not needed')),
+    })
+
+    await expect(waitForList(context, [{ cid: CID.parse(file) }], { minRevision: 0 })).rejects.toMatchObject({
+      exitCode: 62,
+      message: expect.stringContaining('keep the old copies'),
+    })
   })
 })
