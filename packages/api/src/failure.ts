@@ -165,11 +165,13 @@ export function toFailure(thrown: unknown, effect: Effect): Failure {
 export function hideDetails(failure: Failure): Failure {
   const { status } = failure
   if ([400, 403, 404, 410, 429].includes(status)) return failure
+
+  const hidden = { ...failure, remedy: undefined }
   if (status === 502 || status === 504) {
-    return { ...failure, message: 'the content cannot be read now; try again later' }
+    return { ...hidden, message: 'the content cannot be read now; try again later' }
   }
   if (status === 423 || status === 503) {
-    return { ...failure, status: 503, message: 'this server is not ready, or busy; try again later' }
+    return { ...hidden, status: 503, message: 'this server is not ready, or busy; try again later' }
   }
-  return { ...failure, status: 500, message: 'this server has failed', remedy: undefined }
+  return { ...hidden, status: 500, message: 'this server has failed' }
 }

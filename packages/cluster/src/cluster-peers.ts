@@ -10,11 +10,12 @@ import {
   type MemberStatus,
   messageOf,
   NO_ERROR,
-  NO_REVISION,
   NoLeaderError,
+  NO_REVISION,
   type PeerId,
   type PeerInfo,
   RefusedError,
+  UNNAMED_PEER,
 } from '@pinset/interface'
 import { askMembers, type PeerResponse } from '@pinset/members'
 import { absenceText } from '@pinset/model'
@@ -76,7 +77,11 @@ export function clusterPeers(components: PeersComponents, init: ClusterInit, dep
     async addPeer(address, options = {}) {
       parseMultiaddr(address)
       const { peerId } = await consensus.addPeer(address, options)
-      const member = members().find((each) => each.peerId === peerId) ?? { peerId, name: '', addresses: [address] }
+      const member = members().find((each) => each.peerId === peerId) ?? {
+        peerId,
+        name: UNNAMED_PEER,
+        addresses: [address],
+      }
       return await askNewcomer(components, member, init.newcomerWaitMs ?? NEWCOMER_WAIT_MS, options)
     },
     async *rmPeer(peerId, options = {}) {
@@ -94,7 +99,7 @@ export function clusterPeers(components: PeersComponents, init: ClusterInit, dep
   }
 }
 
-/** The leader sends only a message with advice. So the fact comes from the status of this peer, which may be newer. */
+/** The leader's error has no `remedy`. So this peer builds the fact from its own status, which may be newer. */
 function explainNeededVoter({ consensus }: PeersComponents, peerId: PeerId, cause: unknown): RefusedError {
   const { members } = consensus.status()
   const why = whyNeeded(members, peerId, (id) => members.find((member) => member.peerId === id) as MemberStatus)

@@ -1,6 +1,6 @@
 /** Answers the requests of other members. */
 import { handleAdoption } from '@pinset/catalog'
-import { IpfsError, type IpfsIdentity, type PinRecord } from '@pinset/interface'
+import { IpfsError, type IpfsIdentity, type PinRecord, UNNAMED_PEER } from '@pinset/interface'
 import {
   type CopyStatus,
   INFO,
@@ -43,7 +43,7 @@ export function handleMemberRequests(components: RequestComponents, init: Cluste
   return [
     handleAdoption(components),
     rpc.handle(INFO, async ({ withConnections, askBack, measuresSpace }, { from, signal }) => {
-      if (askBack) await reports.ask({ peerId: from, name: '' }, { timeoutMs: ASK_BACK_MS, signal })
+      if (askBack) await reports.ask({ peerId: from, name: UNNAMED_PEER }, { timeoutMs: ASK_BACK_MS, signal })
       const response = await describePeer(components, init, { withConnections, signal })
       if (!measuresSpace) return response
 

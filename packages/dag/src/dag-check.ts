@@ -42,7 +42,7 @@ export interface DagCheckInit {
   /** Skip the DAGs that were checked after this time, in Unix milliseconds. */
   readonly sinceMs: number
   /**
-   * Also skip these DAGs, by `dagKey`. They keep the time of their last check, which is 0 if the store knows none. So
+   * Also skip these DAGs, by `dagKey`. They keep the time of their last check, or `NEVER_CHECKED_MS`. So
    * the result never claims a check that did not happen.
    */
   readonly skipped?: ReadonlySet<string> | undefined

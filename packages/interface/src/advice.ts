@@ -1,5 +1,5 @@
 /**
- * Some failures have a remedy that depends on the program: a method, a command or a setting. The library then states
+ * The advice for some failures depends on the program: a method, a command or a setting. The library then states
  * only the fact, and asks the program for the advice. The advice is added when the message is created, so it appears in
  * every error, log line and status that repeats the message.
  */

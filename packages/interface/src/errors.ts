@@ -25,9 +25,12 @@ export interface PinsetErrorOptions extends ErrorOptions {
 /** The base class of expected errors. Show the message to people; the stack trace is useful only for finding bugs. */
 export abstract class PinsetError extends Error {
   abstract readonly code: `ERR_${string}`
-  /** The exact cause, for programs that add their own advice. Missing if the remedy does not depend on the program. */
+  /** The exact cause, for programs that add their own advice. Missing if the advice does not depend on the program. */
   declare readonly diagnosis?: Diagnosis
-  /** Only some refusals have it. The HTTP API sends it to clients, but calls between peers drop it. */
+  /**
+   * For clients that have no command line, such as the web page. The HTTP API sends it, but calls between peers drop
+   * it.
+   */
   declare readonly remedy?: Remedy
 
   constructor(message: string, options?: PinsetErrorOptions) {

@@ -28,7 +28,7 @@ export interface ReadOptions extends AbortOptions {
 
 /** The options of a change of one pin. */
 export interface WriteOptions extends AbortOptions {
-  /** Change the pin only if its `modifiedIndex` is still this. 0: only if the pin does not exist. */
+  /** Change the pin only if its `modifiedIndex` is still this. `NOT_PINNED_INDEX`: only if the pin does not exist. */
   readonly ifModifiedIndex?: number | undefined
   /** A UUIDv7. A write with the same key within 15 minutes changes nothing and returns the first response again. */
   readonly idempotencyKey?: string | undefined

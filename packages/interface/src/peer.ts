@@ -154,3 +154,6 @@ export interface Obstacle {
   /** The message of the underlying error, for people. */
   readonly detail?: string | undefined
 }
+
+/** The `name` of a peer that has none, or whose name is not known. People then see its id. */
+export const UNNAMED_PEER = ''

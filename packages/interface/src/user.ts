@@ -176,3 +176,6 @@ export const USER_LIMITS = Object.freeze({
   maxPasswordBytes: 1024,
   maxExpiredPerChange: 64,
 })
+
+/** The `actor` of a log entry that names no user. */
+export const UNKNOWN_ACTOR = ''

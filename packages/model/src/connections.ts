@@ -1,5 +1,11 @@
 /** Texts about the connections between members. */
-import type { ClusterStatus, MemberConnection, MultiaddrText, PeerId } from '@pinset/interface'
+import {
+  type ClusterStatus,
+  type MemberConnection,
+  type MultiaddrText,
+  type PeerId,
+  UNNAMED_PEER,
+} from '@pinset/interface'
 
 import { isSpare } from './availability/absence.ts'
 import { nameOf } from './members.ts'
@@ -17,7 +23,7 @@ export function connectionSentences({ connections: all = [], members, peerId: se
   const connections = all.filter(({ peerIds }) => !peerIds.some((peerId) => absent.has(peerId)))
 
   const byId = new Map(members.map((member) => [member.peerId, member]))
-  const name = (peerId: PeerId): string => nameOf(byId.get(peerId) ?? { peerId, name: '' })
+  const name = (peerId: PeerId): string => nameOf(byId.get(peerId) ?? { peerId, name: UNNAMED_PEER })
   const portOn = (peerId: PeerId): string => {
     const [, port = DEFAULT_PORT] = /\/tcp\/(\d+)/u.exec(byId.get(peerId)?.addresses[0] ?? '') ?? []
     return `${port} on ${name(peerId)}`

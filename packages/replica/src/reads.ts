@@ -7,6 +7,7 @@ import {
   type AbortOptions,
   InvalidRequestError,
   NoLeaderError,
+  NO_REVISION,
   OverloadedError,
   type ReadOptions,
   RevisionTimeoutError,
@@ -145,7 +146,7 @@ export class Reader {
   }
 
   /** Resolves once this peer has applied the log as far as the options ask. */
-  async reach({ minRevision = 0, consistency, signal }: ReadOptions): Promise<void> {
+  async reach({ minRevision = NO_REVISION, consistency, signal }: ReadOptions): Promise<void> {
     this.#checkOpen()
     if (!Number.isSafeInteger(minRevision) || minRevision < 0) {
       throw new InvalidRequestError(`minRevision must be an integer from 0, not ${minRevision}`)

@@ -3,7 +3,6 @@ import {
   type AbortOptions,
   type AddPeerOptions,
   type Admission,
-  type ReplicaStatus,
   CommitOutcomeUnknownError,
   type Committed,
   type Emitter,
@@ -13,10 +12,12 @@ import {
   type Membership,
   type MembershipAt,
   type MultiaddrText,
+  NO_REVISION,
   type PeerId,
   type ReadOptions,
   type RemoveOptions,
   type ReplicaEvents,
+  type ReplicaStatus,
   type Replication,
   type SharedSettingsChange,
   type StateSnapshot,
@@ -483,7 +484,8 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     } catch (err) {
       const { storage, logger, hasState } = this.#runtime
       const revision = storage.state.meta.appliedIndex
-      const isNewEnough = hasState && options.consistency !== 'linearizable' && revision >= (options.minRevision ?? 0)
+      const isNewEnough =
+        hasState && options.consistency !== 'linearizable' && revision >= (options.minRevision ?? NO_REVISION)
       if (!(err instanceof StoppedError && isNewEnough)) throw err
 
       this.gate.check('backup')

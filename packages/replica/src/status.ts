@@ -7,6 +7,7 @@ import {
   type ReplicaMemberStatus,
   type ReplicaStatus,
   type StateMeta,
+  UNNAMED_PEER,
 } from '@pinset/interface'
 import { absenceText, nameOf, obstacleTexts } from '@pinset/model'
 import type { RaftStatus } from '@pinset/raft'
@@ -84,7 +85,9 @@ export function describeQuorum(status: ReplicaStatus, advise?: Advise): string {
   )
 
   if (quorum.reachable >= quorum.size) {
-    const leaderName = nameOf(members.find(({ peerId }) => peerId === leader) ?? { peerId: leader ?? '', name: '' })
+    const leaderName = nameOf(
+      members.find(({ peerId }) => peerId === leader) ?? { peerId: leader ?? '', name: UNNAMED_PEER },
+    )
     const whoLeads =
       leader === null ? `no leader: ${reachable}, but none leads yet` : `${reachable}, and ${leaderName} leads`
     return [whoLeads, ...obstacles, ...(names.length === 0 ? [] : [`missing ${names.join(', ')}`])].join('; ')

@@ -31,7 +31,7 @@ export interface Feature {
 export interface GrantingExtension<Command = unknown> extends Extension<Command> {
   /** Those of `tables` whose rows grant access. */
   readonly grants: readonly GrantTable<unknown>[]
-  /** Returns the key of the row that this command may remove or change. */
+  /** Returns the key of the row whose access this command may revoke. */
   restricts(command: Command): string | undefined
 }
 

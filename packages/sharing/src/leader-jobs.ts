@@ -15,11 +15,13 @@ export const MAX_PROBLEM_CHARACTERS = 500
 const MAX_RESULTS = 512
 const ROUND_MS = 1_000
 
+const NOT_SCHEDULED_MS = 0
+
 const result = z.object({
   name: field.text({ max: 128 }),
   revision: field.int(),
   lastSuccessMs: field.int().nullable(),
-  /** When the next round begins, in Unix milliseconds. 0: not known. */
+  /** When the next round begins, in Unix milliseconds, or `NOT_SCHEDULED_MS`. */
   nextMs: field.int(),
   problem: field.note(3 * MAX_PROBLEM_CHARACTERS),
 })
@@ -101,7 +103,7 @@ export class LeaderJobs implements Startable {
     const found = this.#results.get(name)
     return found?.revision === revision
       ? found
-      : { name, revision, lastSuccessMs: null, nextMs: 0, problem: NO_PROBLEM }
+      : { name, revision, lastSuccessMs: null, nextMs: NOT_SCHEDULED_MS, problem: NO_PROBLEM }
   }
 
   /** Starts and stops jobs, or copies the results from the leader. Returns the pause before the next round. */

@@ -11,7 +11,8 @@ import { createSendWindowGroup } from './network/send-window.ts'
 import { createFrameStream, type ProtocolContext } from './protocol-context.ts'
 
 /**
- * Builds before the first release have version 1. They read the same log entries in other ways, so they cannot join.
+ * Earlier drafts of the formats have version 1. Their peers read the same log entries in other ways, so they cannot
+ * join.
  */
 const PROTOCOL_VERSION = 2
 

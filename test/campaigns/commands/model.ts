@@ -81,6 +81,11 @@ function parseCount(text: string): number {
 }
 
 function exitWithUsage(): never {
+  if (process.argv.includes('--help')) {
+    console.log(USAGE)
+    process.exit(0)
+  }
+
   console.error(USAGE)
   process.exit(2)
 }

@@ -1,6 +1,6 @@
 /** Handlers that show the status of pins on each peer, and try failed pins again. */
 import { type STATUS, statusesOf } from '@pinset/endpoints'
-import type { Cluster, GlobalPinInfo, PinStatus, StatusFilter } from '@pinset/interface'
+import { type Cluster, type GlobalPinInfo, NO_REVISION, type PinStatus, type StatusFilter } from '@pinset/interface'
 import { cidKey, take } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -22,7 +22,7 @@ export const STATUS_HANDLERS: Handlers<typeof STATUS> = {
 
     const isNarrowed = statuses !== undefined && call.query.allPeers !== true
     // The list is read in pages. Each page must be at least as new as this revision.
-    const revision = Math.max(cluster.clusterStatus().appliedIndex, call.query.minRevision ?? 0)
+    const revision = Math.max(cluster.clusterStatus().appliedIndex, call.query.minRevision ?? NO_REVISION)
     return lines(take(isNarrowed ? onMatchingPeers(statuses, items) : items, limit), { revision })
   },
 

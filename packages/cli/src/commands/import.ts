@@ -152,7 +152,7 @@ function createSender(
 ): { readonly send: Send; readonly accepted: AcceptedPins } {
   const { client, signal } = context
   const common = { merge, adopt, owner, cids: needsCids || undefined, signal }
-  const accepted: AcceptedPins = { pins: [], minRevision: 0 }
+  const accepted: AcceptedPins = { pins: [], minRevision: NO_REVISION }
 
   const send: Send = async function* (how) {
     accepted.pins = []

@@ -2,7 +2,7 @@
  * `pinset rm`, and the same as `pinset pin rm`. They remove requests. The content stays while another request wants it.
  */
 import type { IpfsPath, ListedRequest, PinsetClient } from '@pinset/client'
-import { KEEP_ALL, NO_REVISION, type Pin, UNNAMED } from '@pinset/interface'
+import { KEEP_ALL, NO_REVISION, type Pin, UNDATED, UNNAMED } from '@pinset/interface'
 import { attempt, countText, nameKey, toPlacement, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -264,7 +264,7 @@ class Remover {
     const { name } = removed
     const cid = removed.cid.toString()
     const reader = await this.#names.owner()
-    const { owner, createdMs } = 'id' in removed ? removed : { owner: reader, createdMs: 0 }
+    const { owner, createdMs } = 'id' in removed ? removed : { owner: reader, createdMs: UNDATED }
     const [newest] = name === UNNAMED ? [] : await this.#names.requests({ name, owner, limit: 1 })
     const undelete = (options: readonly string[], what: string): string =>
       commandText(['undelete', ...options].join(' '), owner === reader ? this.#context.options.owner : owner, what)

@@ -1,5 +1,5 @@
 /** Describes events of the cluster in sentences, such as `nas has photos`. Leaves out what a person knows already. */
-import { type ClusterEvent, type MemberStatus, type PeerId, UNNAMED } from '@pinset/interface'
+import { type ClusterEvent, type MemberStatus, type PeerId, UNNAMED, UNNAMED_PEER } from '@pinset/interface'
 import { nameOf, obstacleText } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
@@ -85,7 +85,7 @@ export class EventTexts {
   }
 
   #nameOf(peerId: PeerId): string {
-    return nameOf(this.#members.get(peerId) ?? { name: '', peerId })
+    return nameOf(this.#members.get(peerId) ?? { name: UNNAMED_PEER, peerId })
   }
 }
 

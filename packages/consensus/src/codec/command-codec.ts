@@ -1,5 +1,11 @@
 /** The commands of the pinset, as they are in the log. */
-import { InvalidRequestError, type LogPinOptions, PIN_MANY_LIMITS, type PinManyOptions } from '@pinset/interface'
+import {
+  InvalidRequestError,
+  type LogPinOptions,
+  PIN_MANY_LIMITS,
+  type PinManyOptions,
+  UNKNOWN_ACTOR,
+} from '@pinset/interface'
 import { bytesKey } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import { idempotencyKey, logField, parseIdempotencyKey } from '@pinset/replica/internal'
@@ -42,7 +48,8 @@ export type PinsetCommand = ValueOf<typeof commandCodec>
 
 /** @throws {InvalidRequestError} when an option is invalid. */
 export function toCommand(request: PinsetRequest, options: LogPinOptions & PinManyOptions): PinsetCommand {
-  const { idempotencyKey: key, actor = '', isNew = false, isUpload = false, ifNameUnchangedSince = null } = options
+  const { idempotencyKey: key, actor = UNKNOWN_ACTOR, isNew = false, isUpload = false } = options
+  const { ifNameUnchangedSince = null } = options
   const ifModifiedIndex = options.ifModifiedIndex ?? options.ifUnchangedSince ?? null
   if (ifModifiedIndex !== null && (!Number.isSafeInteger(ifModifiedIndex) || ifModifiedIndex < 0)) {
     throw new InvalidRequestError(`ifModifiedIndex must be an integer from 0, not ${ifModifiedIndex}`)

@@ -7,7 +7,7 @@ import * as z from 'zod'
 
 /** The CIDs of one request. */
 export const cids = field.list(field.cid, PIN_MANY_LIMITS.maxPins)
-/** The user who asked for a command. Empty: not known. */
+/** The user who asked for a command, or `UNKNOWN_ACTOR`. */
 export const actor = field.text({ max: USER_LIMITS.maxNameBytes })
 /** Empty: the administrators. The character 0 separates the parts of index keys. */
 export const owner = actor.refine((name) => !name.includes('\0'), 'contains the character 0')

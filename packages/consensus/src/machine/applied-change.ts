@@ -1,5 +1,5 @@
 /** The events that users get for the changes of pins. */
-import type { AppliedChange, PinRecord, PinsetChange } from '@pinset/interface'
+import { type AppliedChange, type PinRecord, type PinsetChange, UNKNOWN_ACTOR } from '@pinset/interface'
 
 type Mutable<Value> = { -readonly [Key in keyof Value]: Value[Key] }
 
@@ -23,7 +23,7 @@ function changeToEvent(change: AppliedChange, next: AppliedChange | undefined): 
 
   if (isUpload === true && event.kind === 'pin') event.isUpload = true
   if (before !== undefined) event.before = before
-  if (actor !== '') event.actor = actor
+  if (actor !== UNKNOWN_ACTOR) event.actor = actor
   if (next?.revision === revision) event.more = true
   return event
 }

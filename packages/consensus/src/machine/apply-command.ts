@@ -55,7 +55,7 @@ export function applyCommand(
     }
     case 'rename': {
       const pins = new PinWriter(command, context, onChange)
-      if (!pins.names.areCurrent) return { kind: 'conflict', modifiedIndex: 0 }
+      if (!pins.names.areCurrent) return { kind: 'conflict', modifiedIndex: NOT_PINNED_INDEX }
 
       const outcome = pins.rename(request)
       if (outcome.kind === 'done') renameReferences(extensions, rows, request)

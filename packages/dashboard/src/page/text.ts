@@ -6,8 +6,7 @@ import {
   type MemberStatus,
   messageOf,
   NoLeaderError,
-  type PinsetError,
-  SecretFilesError,
+  PinsetError,
   UNNAMED,
   UNNUMBERED,
 } from '@pinset/interface'
@@ -87,7 +86,7 @@ export function readable(name: string): string {
 /** Why something has failed, as a sentence. */
 export function reasonOf(error: unknown): string {
   if (error instanceof NoLeaderError) return 'Too few machines were running. Nothing was changed.'
-  if (error instanceof SecretFilesError) return sentence(readable(factOf(error)))
+  if (error instanceof PinsetError && error.remedy?.option === 'allow-secrets') return sentence(readable(factOf(error)))
   return sentence(messageOf(error))
 }
 

@@ -1,5 +1,5 @@
-import { type AddedRoot, createClient, type Fetch, SecretFilesError } from '@pinset/client'
 /** Adds files and folders to the cluster, one after the other. */
+import { type AddedRoot, createClient, type Fetch, SecretFilesError } from '@pinset/client'
 import { UNKNOWN_SOURCE } from '@pinset/interface'
 import { numberText, sumBy } from '@pinset/model'
 import { signal } from '@preact/signals'

@@ -10,6 +10,9 @@ import { text, time } from '../fields.ts'
 import { type Json, message } from '../format.ts'
 import { about, FLAG } from '../parameter.ts'
 
+/** The `value` of a publication that has no record yet. */
+export const NO_RECORD_VALUE = ''
+
 /** A name that is published with IPNS. */
 export interface Publication {
   /** The public key, in the form `k51…`. */
@@ -19,7 +22,7 @@ export interface Publication {
   readonly name: string
   /** The name is `LIST_NAME`, and the cluster adds its versions. */
   readonly isList: boolean
-  /** The path in the record, `/ipfs/CID`. Empty: there is no record yet. */
+  /** The path in the record, `/ipfs/CID`, or `NO_RECORD_VALUE`. */
   readonly value: string
   /** The sequence number of the record. It has 64 bits, so it is in decimal digits. */
   readonly sequence: string
@@ -55,7 +58,7 @@ export interface PublicationResult extends Written {
 
 /** A sentence with the IPNS name of a publication, and its problem. */
 export function publicationText({ name, ipnsName, value, problem }: PublicationStatus): string {
-  const waiting = value === '' ? ', once a public version has its copies' : ''
+  const waiting = value === NO_RECORD_VALUE ? ', once a public version has its copies' : ''
   return `${name} is published as /ipns/${ipnsName}${problem === NO_PROBLEM ? waiting : `, but ${problem}`}`
 }
 

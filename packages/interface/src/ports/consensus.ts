@@ -224,7 +224,7 @@ export interface PinChange {
 export interface AppliedChange extends PinChange {
   readonly revision: number
   readonly owners: readonly string[]
-  /** Empty: not known. */
+  /** The user who has asked for the change, or `UNKNOWN_ACTOR`. */
   readonly actor: string
 }
 

@@ -66,7 +66,8 @@ export async function verifyOnKubo(
   { cid: root, mode }: Omit<WantedPin, 'name'>,
   init: VerificationInit,
 ): Promise<IpfsVerification & { readonly copy: CompleteCopy | undefined }> {
-  const { bases = [], onDamage, rootBytes, signal } = init
+  const { bases = [], onDamage, rootBytes, ...checkInit } = init
+  const { signal } = checkInit
   const corrupt = new WeakSet<CID>()
   const store: CheckedStore = {
     reading: checked.reading,
@@ -90,7 +91,7 @@ export async function verifyOnKubo(
   }
 
   const skipped = await findSharedDags(root, bases, createLinkReader(blocks, signal), { signal })
-  const check = new DagCheck(store, { ...init, skipped, batchBlocks: PARALLEL_CALLS })
+  const check = new DagCheck(store, { ...checkInit, skipped, batchBlocks: PARALLEL_CALLS })
   const copy = await check.run([root])
   return { blocks: check.blocks, repaired: check.repaired, lost: check.lost, copy }
 }

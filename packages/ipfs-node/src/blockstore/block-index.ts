@@ -1,4 +1,3 @@
-import { RAW } from '@pinset/dag'
 /**
  * Knows where each block is, what it links to, and which DAGs are complete.
  *
@@ -10,6 +9,7 @@ import { RAW } from '@pinset/dag'
  *
  * Call the methods that change rows inside a transaction.
  */
+import { RAW } from '@pinset/dag'
 import { NEVER_CHECKED_MS } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'

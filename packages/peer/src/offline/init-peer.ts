@@ -212,9 +212,10 @@ interface NewPeer {
 }
 
 function prepare(options: InitPeerOptions, mode: InitMode, prepared: ConfigFile | undefined): NewPeer {
+  const { name = hostname() || 'pinset', tags, listen, api, ipfs } = options
   const file =
     prepared === undefined
-      ? newConfigFile('the options', newSettings({ ...options, name: options.name ?? (hostname() || 'pinset') }))
+      ? newConfigFile('the options', newSettings({ name, tags, listen, api, ipfs }))
       : withInitSettings(prepared, options)
   const config = effectiveConfig(file, options.env ?? {})
   const settings = { file, isInPlace: file === prepared, config }

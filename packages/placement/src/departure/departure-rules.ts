@@ -1,5 +1,5 @@
 /** The one answer to "may this machine go now?". Pure functions; `docs/decisions/allocations.md` has the reasons. */
-import type { ClusterStatus, DepartureVerdict, PeerId } from '@pinset/interface'
+import { type ClusterStatus, type DepartureVerdict, NOT_PINNED_INDEX, type PeerId } from '@pinset/interface'
 import { allocationsOf, isAllocatedTo, SAFE_COPIES } from '@pinset/model'
 
 import { type CopyGroup, isNeverFound, lacksCopy } from './copy-survey.ts'
@@ -72,7 +72,7 @@ export function isUnreachable(group: CopyGroup): boolean {
 
 /** The revision that has added these pins to the pinset, or an earlier one. */
 export function findCreation({ record }: CopyGroup): number {
-  return record?.createdIndex ?? record?.modifiedIndex ?? 0
+  return record?.createdIndex ?? record?.modifiedIndex ?? NOT_PINNED_INDEX
 }
 
 function mayHaveCopy(group: CopyGroup, { peerId, isKnown }: Machine): boolean {

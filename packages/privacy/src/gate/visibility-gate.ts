@@ -352,8 +352,10 @@ function cannotPublish(request: PinRequest): RefusedError {
 
 /** This is no `RefusedError`, so that a list ends instead of trying each line. */
 function cannotCheck({ cid }: PinRequest): PeerUnreachableError {
+  const fact = `${cid.toString()} would become public, but a peer that does not respond may have it as private content`
   return new PeerUnreachableError(
-    `${cid.toString()} would become public, but a peer that does not respond may have it as private content; start the peers that \`pinset cluster status\` names, or skip this check with --allow-secrets`,
+    `${fact}; start the peers that \`pinset cluster status\` names, or skip this check with --allow-secrets`,
+    { remedy: { option: 'allow-secrets', fact } },
   )
 }
 

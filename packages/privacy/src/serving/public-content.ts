@@ -14,6 +14,7 @@ import {
   type IpfsAccess,
   type IpfsContent,
   NoLeaderError,
+  NO_REVISION,
   NotFoundError,
   type OpenOptions,
   OverloadedError,
@@ -207,7 +208,7 @@ export class PublicContent implements Startable {
   /** Responds to the `MemberSearch` of another peer. */
   async search(cids: readonly CID[], { minRevision, signal }: ReadOptions): Promise<readonly Search[]> {
     if (this.#isNodeDown) await this.#recheckNode()
-    await waitBriefly(this.#components.consensus.waitForRevision(minRevision ?? 0, { signal }), BEHIND_MS)
+    await waitBriefly(this.#components.consensus.waitForRevision(minRevision ?? NO_REVISION, { signal }), BEHIND_MS)
     return await Promise.all(cids.map((cid) => this.#searchHere(cid, { signal })))
   }
 

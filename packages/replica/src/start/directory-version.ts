@@ -13,7 +13,10 @@ import * as z from 'zod'
 import { UpgradeRequiredError } from '../codec/limits.ts'
 
 export const VERSION_FILE = 'version.json'
-/** Version 1 has changed before the first release. A directory of an earlier draft is refused. */
+/**
+ * Version 1 has changed before the first release. A directory of an earlier draft is refused. Raise `PROTOCOL_VERSION`
+ * of the transport with this number, so that its peers are refused too.
+ */
 const DRAFT = 3
 const versions = z.object({ formats: z.int(), machine: z.int(), draft: z.int().optional() })
 type Versions = z.output<typeof versions>

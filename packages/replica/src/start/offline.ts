@@ -6,6 +6,7 @@ import {
   NotFoundError,
   RefusedError,
   silentLogger,
+  UNNAMED_PEER,
 } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
 import {
@@ -152,7 +153,7 @@ export async function recoverReplica(options: RecoverOptions): Promise<Recovered
       throw new RefusedError(`nothing was recovered: ${warnings.join('; ')}. Recover another member, or pass force`)
     }
 
-    await recoverCluster(storage, { peerId, name: '', timeMs: Date.now(), version })
+    await recoverCluster(storage, { peerId, name: UNNAMED_PEER, timeMs: Date.now(), version })
     return { lost: loss.lost.map((member) => member.peerId), warnings }
   } finally {
     await stopAll(owned, silentLogger)
@@ -177,7 +178,13 @@ async function createFounder(environment: KeyValueEnvironment, options: RestoreO
   const { peerId } = await openIdentity(environment, toNetwork(options))
 
   // At its start, the node records its name and its addresses.
-  const member = { peerId, storageId: randomUUID(), name: '', addresses: [], supportedVersion: machine.version ?? 1 }
+  const member = {
+    peerId,
+    storageId: randomUUID(),
+    name: UNNAMED_PEER,
+    addresses: [],
+    supportedVersion: machine.version ?? 1,
+  }
   const cluster = { member, secret: prepared.secret, invitations: [preparedInvitation(prepared)], timeMs: Date.now() }
   await restoreBackup(environment, { machine, cluster, backup, signal })
 }

@@ -1,6 +1,6 @@
 /** The IPNS names that the cluster signs. A record replaces only the record that its signer has seen. */
 import { refused } from '@pinset/consensus/internal'
-import type { Publication } from '@pinset/endpoints'
+import { NO_RECORD_VALUE, type Publication } from '@pinset/endpoints'
 import { type ChangeOutcome, PIN_LIMITS, USER_LIMITS } from '@pinset/interface'
 import { createCodec, field, type ValueOf } from '@pinset/protocol'
 import type { ApplyContext } from '@pinset/replica'
@@ -69,7 +69,7 @@ export const PUBLICATION_EXTENSION: GrantingExtension<PublicationChange> = {
   restricts: (change) => (change.kind === 'remove' ? change.ipnsName : undefined),
 }
 
-const UNSIGNED = { record: new Uint8Array(), cid: '', value: '', sequence: '0', expiresMs: 0 }
+const UNSIGNED = { record: new Uint8Array(), cid: '', value: NO_RECORD_VALUE, sequence: '0', expiresMs: 0 }
 
 function changePublication(change: PublicationChange, { rows, index }: ApplyContext): ChangeOutcome {
   const { ipnsName } = change

@@ -2,6 +2,7 @@
 import { LIST_NAME, type NewPublication, type PublicationResult, type PublicationStatus } from '@pinset/endpoints'
 import {
   type AbortOptions,
+  ADMIN_OWNER,
   INTERNAL_OWNER,
   InvalidRequestError,
   NotFoundError,
@@ -69,7 +70,8 @@ export class Publications {
    */
   async add(given: NewPublication, options: Pick<WriteOptions, 'actor' | 'signal'>): Promise<PublicationResult> {
     const { consensus } = this.#peer
-    const { isList = false, owner = isList ? INTERNAL_OWNER : '', name = isList ? LIST_NAME : '', allowSecrets } = given
+    const { isList = false, allowSecrets } = given
+    const { owner = isList ? INTERNAL_OWNER : ADMIN_OWNER, name = isList ? LIST_NAME : UNNAMED } = given
     if (name === UNNAMED || isList !== (owner === INTERNAL_OWNER) || isList !== (name === LIST_NAME)) {
       throw new InvalidRequestError(`publish either a name other than ${LIST_NAME}, or the list of pins with --pinset`)
     }

@@ -4,7 +4,7 @@
  *
  * One worker signs, and a job for each name sends. So a slow DHT does not delay the records at the public gateway.
  */
-import type { PublicationStatus } from '@pinset/endpoints'
+import { NO_RECORD_VALUE, type PublicationStatus } from '@pinset/endpoints'
 import {
   type AbortOptions,
   type Cluster,
@@ -220,7 +220,7 @@ export class Publisher implements Startable {
     if (signed === undefined) {
       // `NameProblems` reports a name without a public version, but does not watch the list.
       if (!publication.isList) return false
-      if (publication.value === '' || (await served.candidates(publication)).length > 0) return false
+      if (publication.value === NO_RECORD_VALUE || (await served.candidates(publication)).length > 0) return false
       throw new RefusedError(
         this.#components.list.problem ?? 'the public list is private or gone; `pinset unpublish` can end it',
       )

@@ -7,6 +7,7 @@ import {
   type Pin,
   type Shard,
   type StoredContent,
+  UNNAMED_PEER,
 } from '@pinset/interface'
 import { MAX_CIDS_PER_REQUEST } from '@pinset/members'
 import { allocationsOf, shardsOf, splitList, sumBy } from '@pinset/model'
@@ -209,7 +210,7 @@ async function wouldReclaim(
   bytes: number,
   { signal }: AbortOptions,
 ): Promise<boolean> {
-  const { response } = await reports.ask({ peerId, name: '' }, { measuresSpace: true, signal })
+  const { response } = await reports.ask({ peerId, name: UNNAMED_PEER }, { measuresSpace: true, signal })
   const { freeBytes = Infinity, reclaimableBytes = 0 } = response?.storage ?? {}
   return freeBytes < bytes && reclaimableBytes > 0
 }
