@@ -142,12 +142,15 @@ describe('a departure', { timeout: 180_000 }, () => {
     await expect(peer.must(['status', '--wait', '--wait-timeout', '1s'])).rejects.toThrow('copies of a removed peer')
   })
 
-  it('of a needed voter is refused with a remedy', async () => {
+  it('of a needed voter is refused with a remedy, before any pin moves', async () => {
     await using cluster = await startCluster(3)
     const [first, second, third] = cluster.peers as [InProcessPeer, InProcessPeer, InProcessPeer]
+    const { '': cid = '' } = await first.add('root', 'replication=-1', { file: 'on all peers' })
+    await first.untilPinned(cid)
     await third.shutDown()
+    await until(() => first.cluster.clusterStatus().quorum.reachable === 2)
 
-    await expect(Array.fromAsync(first.admin.rmPeer(second.peerId))).rejects.toMatchObject({
+    await expect(first.admin.rmPeer(second.peerId)[Symbol.asyncIterator]().next()).rejects.toMatchObject({
       message: expect.stringContaining('--force'),
       remedy: { option: 'force', fact: expect.not.stringContaining('--force') },
     })

@@ -18,7 +18,7 @@ import {
   UNNAMED_PEER,
 } from '@pinset/interface'
 import { askMembers, type PeerResponse } from '@pinset/members'
-import { absenceText } from '@pinset/model'
+import { absenceText, nameOf } from '@pinset/model'
 import { type DepartureCheck, movePinsAway, REBALANCE } from '@pinset/placement'
 import { CONSENSUS_METHODS, whyNeeded } from '@pinset/replica/internal'
 import { parseMultiaddr, PROTOCOLS } from '@pinset/transport'
@@ -32,7 +32,9 @@ import { listStoredStatuses } from './status/pin-status.ts'
 type PeersComponents = DescribeComponents & Pick<ClusterComponents, 'advise' | 'reports' | 'rpc'>
 
 const NEWCOMER_WAIT_MS = 5_000
-const NEWCOMER_PAUSE_MS = 100
+/** A new leader has not heard of all voters yet. */
+const VOTERS_WAIT_MS = 3_000
+const POLL_MS = 100
 
 export function clusterPeers(components: PeersComponents, init: ClusterInit, departures: DepartureCheck): ClusterPeers {
   const { consensus, reports, rpc, watch } = components
@@ -87,10 +89,14 @@ export function clusterPeers(components: PeersComponents, init: ClusterInit, dep
     async *rmPeer(peerId, options = {}) {
       const id = parseGivenPeerId(peerId)
       if (options.force !== true) {
+        await checkVoteNotNeeded(components, id, options)
         yield* movePinsAway({ consensus, departures, listFailedPins, reports, rpc }, id, options)
       }
       await consensus.rmPeer(id, options).catch((cause: unknown) => {
-        throw diagnosisOf(cause)?.code === 'voter-needed' ? explainNeededVoter(components, id, cause) : cause
+        if (diagnosisOf(cause)?.code !== 'voter-needed') throw cause
+        // The leader says that nothing was changed, but pins may have moved.
+        const why = whyVoteIsNeeded(components, id) ?? 'too few of the other voters could be reached'
+        throw voteIsNeeded(components, id, why, cause)
       })
     },
     changeMember: (peerId, settings, options) => consensus.changeMember(parseGivenPeerId(peerId), settings, options),
@@ -99,12 +105,35 @@ export function clusterPeers(components: PeersComponents, init: ClusterInit, dep
   }
 }
 
-/** The leader's error has no `remedy`. So this peer builds the fact from its own status, which may be newer. */
-function explainNeededVoter({ consensus }: PeersComponents, peerId: PeerId, cause: unknown): RefusedError {
+/**
+ * The leader checks the quorum again at the removal. This check comes first, so that a hopeless removal moves no pins.
+ *
+ * @throws {RefusedError} when the other voters could not write without this peer.
+ */
+async function checkVoteNotNeeded(
+  components: PeersComponents,
+  peerId: PeerId,
+  { signal }: AbortOptions,
+): Promise<void> {
+  await components.consensus.waitForSync({ signal })
+
+  const endMs = performance.now() + VOTERS_WAIT_MS
+  for (let why = whyVoteIsNeeded(components, peerId); why !== null; why = whyVoteIsNeeded(components, peerId)) {
+    if (performance.now() >= endMs) throw voteIsNeeded(components, peerId, why)
+    await sleep(POLL_MS, undefined, { signal })
+  }
+}
+
+function whyVoteIsNeeded({ consensus }: PeersComponents, peerId: PeerId): string | null {
   const { members } = consensus.status()
-  const why = whyNeeded(members, peerId, (id) => members.find((member) => member.peerId === id) as MemberStatus)
-  const fact = `nothing was changed: ${why ?? 'without this peer, too few voters could be reached'}`
-  return new RefusedError(messageOf(cause), { cause, remedy: { option: 'force', fact } })
+  return whyNeeded(members, peerId, (id) => members.find((member) => member.peerId === id) as MemberStatus)
+}
+
+function voteIsNeeded({ consensus }: PeersComponents, peerId: PeerId, why: string, cause?: unknown): RefusedError {
+  const member = consensus.status().members.find((each) => each.peerId === peerId)
+  const fact = `${member === undefined ? peerId : nameOf(member)} was not removed: ${why}`
+  const advice = '`--force` (HTTP: `?force=true`) removes it anyway, but may lose content'
+  return new RefusedError(`${fact}. ${advice}`, { cause, remedy: { option: 'force', fact } })
 }
 
 /**
@@ -167,7 +196,7 @@ async function askNewcomer(
     if (info.error === NO_ERROR) return info
 
     try {
-      await sleep(NEWCOMER_PAUSE_MS, undefined, { signal })
+      await sleep(POLL_MS, undefined, { signal })
     } catch {
       return { ...info, ipfsError: 'not known yet: the peer is catching up', error: NO_ERROR }
     }
