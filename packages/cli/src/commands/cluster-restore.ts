@@ -79,7 +79,7 @@ async function checkDirectory({ directory, io, options }: Context, force: boolea
   const { hasPeer } = await io.loadPeer()
   if (findRunningPeer(directory) !== null || (!force && (await hasPeer(directory)))) {
     throw notRestored(
-      `a backup makes a new cluster, but ${directory} contains a peer. To replace this peer, stop it with \`pinset down\`, and add --force`,
+      `a backup makes a new cluster, but ${directory} contains a peer. To replace this peer, stop it with \`pinset down\`, and use --force`,
     )
   }
 }
