@@ -145,7 +145,7 @@ describe('a departure', { timeout: 180_000 }, () => {
   it('of a needed voter is refused with a remedy, before any pin moves', async () => {
     await using cluster = await startCluster(3)
     const [first, second, third] = cluster.peers as [InProcessPeer, InProcessPeer, InProcessPeer]
-    const { '': cid = '' } = await first.add('root', 'replication=-1', { file: 'on all peers' })
+    const { '': cid } = await first.add('root', 'replication=-1', { file: 'on all peers' })
     await first.untilPinned(cid)
     await third.shutDown()
     await until(() => first.cluster.clusterStatus().quorum.reachable === 2)
