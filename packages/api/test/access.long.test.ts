@@ -126,11 +126,11 @@ describe('credentials', () => {
     await addUsers()
     const path = `${url}/pins/${await cidText('x')}`
     expect((await send(path, { method: 'POST' })).status).toBe(200)
-    expect(pins.at(-1)?.[1]).toMatchObject({ actor: '' })
+    expect(pins.at(-1)?.[1]).toMatchObject({ actor: undefined })
     expect((await send(path, { method: 'POST', headers: bearer(tokenOf('pin')) })).status).toBe(200)
     expect(pins.at(-1)?.[1]).toMatchObject({ actor: 'pin' })
     expect((await send(path, { method: 'POST', headers: AS_ADMIN })).status).toBe(200)
-    expect(pins.at(-1)?.[1]).toMatchObject({ actor: '' })
+    expect(pins.at(-1)?.[1]).toMatchObject({ actor: undefined })
     expect((await send(path, { method: 'POST', headers: bearer(tokenOf('read')) })).status).toBe(403)
     expect((await send(path, { method: 'POST', headers: bearer('wrong') })).status).toBe(200)
     // The job of a removed user must not continue with the pins of the administrators.
