@@ -76,6 +76,7 @@ class Machine {
     const watch = new IpfsWatch({ ipfs: real, logger: silentLogger })
     this.roots = new NodeAccess({ consensus, ipfs, access: real.access, watch, logger: silentLogger })
     await this.roots.start()
+    await watch.check()
   }
 
   async start(): Promise<void> {
