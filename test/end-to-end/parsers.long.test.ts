@@ -71,6 +71,7 @@ describe('a value just above its limit', () => {
   })
 
   it('is refused as a number of dag-json', async () => {
+    expect(await askProxy('dag/put?store-codec=dag-json', Buffer.from(`[${'1'.repeat(512)}]`))).toContain('"Cid"')
     expect(await askProxy('dag/put?store-codec=dag-json', Buffer.from('1'.repeat(513)))).toContain('512 digits')
   })
 

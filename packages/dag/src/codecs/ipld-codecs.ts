@@ -45,7 +45,7 @@ export const dagJson = {
 
 /** Uses the tokenizer of the decoder, so that both find the same links. */
 function checkJsonTokens(bytes: Uint8Array): void {
-  const tokenizer = new Tokenizer(bytes)
+  const tokenizer = new Tokenizer(bytes, { allowBigInt: true })
   let previous: Token | undefined
   let isLink = false
 
@@ -55,7 +55,8 @@ function checkJsonTokens(bytes: Uint8Array): void {
       throw new RangeError(`a link has more than ${MAX_LINK_CHARACTERS} characters; write it in base32`)
     }
 
-    if (typeof token.value === 'number' && (token.encodedLength ?? 0) > MAX_DIGITS) {
+    const isNumber = typeof token.value === 'number' || typeof token.value === 'bigint'
+    if (isNumber && (token.encodedLength ?? 0) > MAX_DIGITS) {
       throw new RangeError(`a number has more than ${MAX_DIGITS} digits; write it as a text`)
     }
 
