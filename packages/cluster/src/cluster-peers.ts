@@ -32,7 +32,7 @@ import { listStoredStatuses } from './status/pin-status.ts'
 type PeersComponents = DescribeComponents & Pick<ClusterComponents, 'advise' | 'reports' | 'rpc'>
 
 const NEWCOMER_WAIT_MS = 5_000
-/** A new leader has not heard of all voters yet. */
+/** After a start or an election, this peer needs some time to hear from all voters. */
 const VOTERS_WAIT_MS = 3_000
 const POLL_MS = 100
 
@@ -107,6 +107,7 @@ export function clusterPeers(components: PeersComponents, init: ClusterInit, dep
 
 /**
  * The leader checks the quorum again at the removal. This check comes first, so that a hopeless removal moves no pins.
+ * It counts the voters that this peer can reach.
  *
  * @throws {RefusedError} when the other voters could not write without this peer.
  */
@@ -131,8 +132,9 @@ function whyVoteIsNeeded({ consensus }: PeersComponents, peerId: PeerId): string
 
 function voteIsNeeded({ consensus }: PeersComponents, peerId: PeerId, why: string, cause?: unknown): RefusedError {
   const member = consensus.status().members.find((each) => each.peerId === peerId)
-  const fact = `${member === undefined ? peerId : nameOf(member)} was not removed: ${why}`
-  const advice = '`--force` (HTTP: `?force=true`) removes it anyway, but may lose content'
+  const name = member === undefined ? peerId : nameOf(member)
+  const fact = `${name} was not removed: ${why}`
+  const advice = `\`--force\` (HTTP: \`?force=true\`) removes ${name} anyway, but may stop all writes and lose content`
   return new RefusedError(`${fact}. ${advice}`, { cause, remedy: { option: 'force', fact } })
 }
 
