@@ -7,6 +7,7 @@
  * npm run bench -- content --baseline main                   also measures a commit or a built checkout, like `compare`
  * npm run bench -- content --rows get,gateway --runs 1       the names are in the table below
  * npm run bench -- content --rows gateway,rpc-cat,add        the three targets for a large file
+ * npm run bench -- content --behind-kubo                     also measures peers that each have a Kubo
  * npm run bench -- content --mebibytes 4096 --files 100 --uploads 100
  * ```
  *
@@ -22,7 +23,13 @@ import { parseArgs } from 'node:util'
 
 import { hasKubo } from '../test/support/kubo/test-kubo.ts'
 import { count, figureText, median, record, takeTurns } from './support/comparison.ts'
-import { type ContentSystem, inParallel, startKubos, startPinset } from './support/content-systems.ts'
+import {
+  type ContentSystem,
+  inParallel,
+  startKubos,
+  startPinset,
+  startPinsetWithKubos,
+} from './support/content-systems.ts'
 import { compareWithFile, download } from './support/http-content.ts'
 import { changeOneFile, SMALL_FILE_BYTES, writeCarFile, writeLargeFile, writeTree } from './support/sample-content.ts'
 import { findPrograms, printTable, say, withCleanUp } from './support/script.ts'
@@ -30,6 +37,7 @@ import { machineMebibytes, measureCost } from './support/usage.ts'
 
 const CALLERS = 16
 const READERS = 32
+const BEHIND_KUBO = 'with Kubos'
 
 const { values } = parseArgs({
   options: {
@@ -39,6 +47,7 @@ const { values } = parseArgs({
     files: { type: 'string' },
     uploads: { type: 'string' },
     runs: { type: 'string' },
+    'behind-kubo': { type: 'boolean', default: false },
     quick: { type: 'boolean', default: false },
   },
 })
@@ -74,11 +83,11 @@ if ([...rows].some((row) => !allRows.includes(row))) throw new Error(`--rows tak
 if (!hasKubo) throw new Error('Kubo is missing; run test/support/kubo/build.sh once')
 
 const programs = findPrograms(values.baseline)
-const results = await takeTurns([...programs.keys(), 'Kubo'], runs, (side) =>
+const ourSides = [...programs.keys(), ...(values['behind-kubo'] ? [BEHIND_KUBO] : [])]
+const results = await takeTurns([...ourSides, 'Kubo'], runs, (side) =>
   withCleanUp(async (stack, directory) => {
     say(side)
-    const program = programs.get(side)
-    return await measureRun(await (program === undefined ? startKubos(stack) : startPinset(stack, program)), directory)
+    return await measureRun(await startSide(stack, side), directory)
   }),
 )
 recordForReport()
@@ -89,6 +98,12 @@ interface Bench {
   readonly directory: string
   /** Does nothing if the row is not selected, unless one of the rows `neededBy` is. */
   readonly measure: (row: Row, work: () => Promise<unknown>, ...neededBy: readonly Row[]) => Promise<void>
+}
+
+function startSide(stack: AsyncDisposableStack, side: string): Promise<ContentSystem> {
+  const program = programs.get(side)
+  if (program !== undefined) return startPinset(stack, program)
+  return side === BEHIND_KUBO ? startPinsetWithKubos(stack) : startKubos(stack)
 }
 
 async function measureRun(system: ContentSystem, directory: string): Promise<Run> {
@@ -191,7 +206,10 @@ function readFigures(side: string, row: string, field: 'figure' | 'seconds' = 'f
 function recordForReport(): void {
   const tree = `${figureText(files)} files of ${SMALL_FILE_BYTES / 1024} KiB`
   const file = `${mebibytes} MiB of random bytes`
-  const lines: readonly [title: string, unit: string, conditions: string, Row, 'figure' | 'seconds'][] = [
+  const kubos = 'a Kubo behind each peer'
+
+  say('')
+  recordLines('now', [
     ['Add a large file to three machines', 's', file, 'add', 'seconds'],
     ['Add a folder to three machines', 's', tree, 'add-files', 'seconds'],
     ['Add the folder again', 's', 'one file has changed', 'add-again', 'seconds'],
@@ -201,11 +219,24 @@ function recordForReport(): void {
     ['CPU time for small uploads', 's', `${figureText(uploads)} requests, ${CALLERS} clients`, 'uploads', 'figure'],
     ['Memory of an idle machine', 'MiB', 'with mapped files', 'idle', 'figure'],
     ['Peak memory of a machine', 'MiB', 'the busiest machine, with mapped files', 'peak', 'figure'],
-  ]
-  say('')
+  ])
+
+  if (!values['behind-kubo']) return
+  recordLines(BEHIND_KUBO, [
+    ['With Kubos: add the large file', 's', kubos, 'add', 'seconds'],
+    ['With Kubos: add the folder', 's', kubos, 'add-files', 'seconds'],
+    ['With Kubos: get the large file', 's', kubos, 'get', 'seconds'],
+    ['With Kubos: CPU time for small uploads', 's', kubos, 'uploads', 'figure'],
+    ['With Kubos: peak memory', 'MiB', 'the busiest peer with its Kubo', 'peak', 'figure'],
+  ])
+}
+
+type ReportLine = readonly [title: string, unit: string, conditions: string, Row, 'figure' | 'seconds']
+
+function recordLines(side: string, lines: readonly ReportLine[]): void {
   for (const [title, unit, conditions, row, field] of lines) {
     if (!rows.has(row)) continue
-    const figures = { ours: readFigures('now', row, field), theirs: readFigures('Kubo', row, field) }
+    const figures = { ours: readFigures(side, row, field), theirs: readFigures('Kubo', row, field) }
     record({ title, other: 'Kubo', unit, better: 'lower', conditions, ...figures })
   }
 }
@@ -213,7 +244,7 @@ function recordForReport(): void {
 function printMultiples(): void {
   const multiple = (side: string, row: string): number =>
     median(readFigures(side, row)) / median(readFigures('Kubo', row))
-  const lines = [['multiples of Kubo', ...programs.keys(), 'target', '']]
+  const lines = [['multiples of Kubo', ...ourSides, 'target', '']]
   for (const [title, targets] of TABLE) {
     const entries = Object.entries<number | null>(targets)
     if (!entries.some(([row]) => rows.has(row))) continue
@@ -222,7 +253,7 @@ function printMultiples(): void {
     const missed = entries.filter(([row, target]) => rows.has(row) && multiple('now', row) > (target ?? Infinity))
     lines.push([
       title,
-      ...Array.from(programs.keys(), cell),
+      ...ourSides.map(cell),
       entries.map(([, target]) => (target === null ? '-' : `≤ ${target}`)).join('; '),
       missed.length === 0 ? '' : `MISSED: ${missed.map(([row]) => row).join(', ')}`,
     ])

@@ -16,7 +16,8 @@
  * `list`: the time until all three machines have a list of `--pins` files of 70 kB, at a round trip of 40 ms. Only the
  * leader has their blocks. Pinset gets one request. Each Kubo gets `pin/add` for each CID, from `--callers` callers.
  *
- * Needs root, iproute2, nftables, and Python for the delay. The machines are network namespaces; the source uses CUBIC.
+ * `--quick` uses tiny sizes. Needs root, iproute2, nftables, and Python for the delay. The machines are network
+ * namespaces; the source uses CUBIC.
  */
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'
@@ -30,7 +31,7 @@ import { bytesWhenQuiet, delayLine, limitUplink, uplinkOf } from '../test/end-to
 import { UplinkLayout } from '../test/end-to-end/machines/uplink-layout.ts'
 import { BINARY, hasKubo } from '../test/support/kubo/test-kubo.ts'
 import { type SpawnedPeer, until } from '../test/support/processes/spawned-cluster.ts'
-import { count, median, spreadText, takeTurns } from './support/comparison.ts'
+import { type Comparison, count, median, record, spreadText, takeTurns } from './support/comparison.ts'
 import { inParallel } from './support/content-systems.ts'
 import { pinList } from './support/http-content.ts'
 import { countPinned, untilPinned } from './support/pin-systems.ts'
@@ -49,14 +50,17 @@ const { values } = parseArgs({
     megabits: { type: 'string', default: '10,2' },
     megabytes: { type: 'string' },
     queue: { type: 'string', default: '2000' },
-    runs: { type: 'string', default: '3' },
-    pins: { type: 'string', default: '500' },
+    runs: { type: 'string' },
+    pins: { type: 'string' },
     callers: { type: 'string', default: '16' },
     limit: { type: 'string' },
     kubo: { type: 'boolean', default: true },
     'behind-kubo': { type: 'boolean', default: false },
+    quick: { type: 'boolean', default: false },
   },
 })
+const runs = count('--runs', values.runs ?? (values.quick ? '1' : '3'), 100)
+const comparisons: Comparison[] = []
 
 /** Pinset, or three Kubos. */
 interface System {
@@ -77,6 +81,14 @@ if (!canMakeMachines()) process.exit(1)
 if (values.only.includes('slow')) await slow()
 if (values.only.includes('far')) await far()
 if (values.only.includes('list')) await list()
+comparisons.forEach(record)
+
+/** Keeps a row for the report, unless Kubo was left out. `figures` are those of Pinset, and then those of Kubo. */
+function compare(title: string, unit: string, conditions: string, figures: readonly (readonly number[])[]): void {
+  const [ours, theirs] = figures
+  if (ours === undefined || theirs === undefined) return
+  comparisons.push({ title, other: 'Kubo', unit, better: 'lower', conditions, ours, theirs })
+}
 
 async function slow(): Promise<void> {
   await using layout = new UplinkLayout()
@@ -85,9 +97,12 @@ async function slow(): Promise<void> {
   const onlyOnNas = `${nas.runFile.api}/add?replication=1&user-allocations=${nas.runFile.peerId}`
   say('', 'sent ÷ size', 's', 'queue, ms', 'elections')
   for (const megabits of values.megabits.split(',').map(Number)) {
-    const fileBytes = 1e6 * Number(values.megabytes ?? (megabits < 10 ? 8 : 30))
+    const fileBytes = 1e6 * Number(values.megabytes ?? defaultMegabytes(megabits))
     limitUplink(router, { megabits, queueMs: Number(values.queue) })
     for (const sizes of [[fileBytes], Array.from({ length: PINS }, () => PIN_BYTES)]) {
+      const bytes = sizes.reduce((sum, size) => sum + size)
+      const conditions = `${megabits} Mbit/s, ${sizes.length} × ${bytes / sizes.length / 1e6} MB`
+      const times: number[][] = []
       for (const [name, system] of systems) {
         const cids: string[] = []
         for (const size of sizes) {
@@ -101,17 +116,24 @@ async function slow(): Promise<void> {
           backlog = Math.max(backlog, uplinkOf(router).backlog)
         }, 250)
         const seconds = await time(() => system.copy(cids, [server, office])).finally(() => clearInterval(watch))
-        const bytes = sizes.reduce((sum, size) => sum + size)
+        times.push([seconds])
         say(
-          `${megabits} Mbit/s, ${sizes.length} × ${bytes / sizes.length / 1e6} MB, ${name}`,
+          `${conditions}, ${name}`,
           (((await bytesWhenQuiet(router)) - before) / bytes).toFixed(2),
           seconds.toFixed(1),
           (backlog / megabits / 125).toFixed(0),
           name === 'Pinset' ? `${(await layout.term()) - term}` : '-',
         )
       }
+      const content = sizes.length > 1 ? 'small pins' : 'a file'
+      compare(`Slow uplink: copy ${content} twice`, 's', conditions, times)
     }
   }
+}
+
+function defaultMegabytes(megabits: number): number {
+  if (values.quick) return 1
+  return megabits < 10 ? 8 : 30
 }
 
 async function far(): Promise<void> {
@@ -125,10 +147,10 @@ async function far(): Promise<void> {
   say('100 ms', 'Pinset, s', 'Kubo, s', '× faster')
   let trees = 0
   for (const [title, paths] of Object.entries(shapes)) {
-    const medians: number[] = []
+    const figures: number[][] = []
     for (const system of systems.values()) {
       const times: number[] = []
-      for (let run = 0; run < Number(values.runs); run += 1) {
+      for (let run = 0; run < runs; run += 1) {
         trees += 1
         const tree = join(layout.directoryOf('nas'), `tree-${trees}`)
         for (const path of paths) {
@@ -138,20 +160,21 @@ async function far(): Promise<void> {
         const cid = await system.store(tree)
         times.push(await time(() => system.copy([cid], [layout.server])))
       }
-      medians.push(times.toSorted((a, b) => a - b)[times.length >> 1] ?? NaN)
+      figures.push(times)
     }
-    const [ours = NaN, theirs = NaN] = medians
+    compare(`Long line: copy ${title}`, 's', 'a round trip of 100 ms', figures)
+    const [ours = NaN, theirs = NaN] = figures.map(median)
     say(title, ...[ours, theirs, theirs / ours].map((figure) => (Number.isNaN(figure) ? '-' : figure.toFixed(2))))
   }
 }
 
 async function list(): Promise<void> {
-  const pins = count('--pins', values.pins, 100_000)
+  const pins = count('--pins', values.pins ?? (values.quick ? '20' : '500'), 100_000)
   await using layout = new UplinkLayout()
   await delayLine(layout.router, { roundTripMs: 40 })
   const systems = await start(layout)
 
-  const results = await takeTurns([...systems.values()], count('--runs', values.runs, 100), async (system) => {
+  const results = await takeTurns([...systems.values()], runs, async (system) => {
     const cids: string[] = []
     while (cids.length < pins) cids.push(await upload(layout.nas, system.addUrl, LISTED_BYTES))
     await layout.lead(layout.nas)
@@ -159,6 +182,12 @@ async function list(): Promise<void> {
   })
 
   const times = Array.from(systems.values(), results)
+  compare(
+    'Long line: copy a list of pins',
+    's',
+    `${pins} pins of ${LISTED_BYTES / 1000} kB, a round trip of 40 ms`,
+    times,
+  )
   const [ours = NaN, theirs] = times.map(median)
   const ratio = theirs === undefined ? [] : [(ours / theirs).toFixed(2), `≤ ${LIST_TARGET}`]
   printTable([

@@ -9,8 +9,8 @@
  * npm run bench -- report --quick            tiny sizes, to try the benchmarks; the page then shows a warning
  * ```
  *
- * `npm run fix` updates the page without measuring. Needs Linux, Kubo and etcd. IPFS Cluster is measured if
- * `ipfs-cluster-service` is on the PATH.
+ * `npm run fix` updates the page without measuring. Needs Linux, Kubo and etcd, and root for the slow lines. IPFS
+ * Cluster is measured if `ipfs-cluster-service` is on the PATH.
  */
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -28,7 +28,8 @@ import { type Part, PART_NAMES, readReport, REPORT_FILE } from './support/report
 const MAX_PART_MINUTES = 30
 /** Options that skip the measurements without a comparison. */
 const OPTIONS: Readonly<Record<string, readonly string[]>> = {
-  content: ['--rows', 'add,get,add-files,add-again,get-files,uploads,idle,peak'],
+  content: ['--rows', 'add,get,add-files,add-again,get-files,uploads,idle,peak', '--behind-kubo'],
+  network: ['--megabits', '10'],
   gateway: ['--only', 'small,large'],
 }
 const ROOT = join(import.meta.dirname, '..')

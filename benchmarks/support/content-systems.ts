@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 
 import { TestKubo } from '../../test/support/kubo/test-kubo.ts'
-import { ipfsNodeOf, SpawnedCluster } from '../../test/support/processes/spawned-cluster.ts'
+import { ipfsNodeOf, SpawnedCluster, type SpawnedPeer } from '../../test/support/processes/spawned-cluster.ts'
 import { upload } from './http-content.ts'
 import { countPinned, untilPinned } from './pin-systems.ts'
 
@@ -41,13 +41,37 @@ export async function startCluster(stack: AsyncDisposableStack, program: string)
 
 export async function startPinset(stack: AsyncDisposableStack, program: string): Promise<ContentSystem> {
   const { peers } = await startCluster(stack, program)
+  return peersToSystem(peers, peers.map(ipfsNodeOf))
+}
+
+/** Three peers of this checkout, each with a Kubo instead of the built-in node. */
+export async function startPinsetWithKubos(stack: AsyncDisposableStack): Promise<ContentSystem> {
+  const kubos: TestKubo[] = []
+  while (kubos.length < 3) kubos.push(stack.use(await TestKubo.start()))
+
+  const cluster = stack.use(new SpawnedCluster())
+  for (const kubo of kubos) {
+    const [first] = cluster.peers
+    const join = first === undefined ? [] : ['--join', (await first.must('invite')).trim()]
+    await cluster.add([...join, '--ipfs', await kubo.url()])
+  }
+  await cluster.allVoters(3)
+
+  return peersToSystem(
+    cluster.peers,
+    kubos.map(({ pid = 0 }) => pid),
+  )
+}
+
+/** @param nodePids - the process of the IPFS node of each peer. */
+function peersToSystem(peers: readonly SpawnedPeer[], nodePids: readonly number[]): ContentSystem {
   const [first] = peers
   if (first === undefined) throw new Error('the cluster has no peer')
   const { api, ipfsProxy = '' } = first.runFile
   const add = async (...args: readonly string[]): Promise<string> =>
     (await first.must('add', '--quieter', '--wait', '--replication', '3', ...args)).trim()
   return {
-    machines: peers.map((peer) => [peer.runFile.pid, ipfsNodeOf(peer)]),
+    machines: peers.map((peer, at) => [peer.runFile.pid, nodePids[at] ?? 0]),
     gateway: api,
     rpc: ipfsProxy,
     add,

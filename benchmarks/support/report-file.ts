@@ -7,7 +7,16 @@ import type { Comparison } from './comparison.ts'
 export const REPORT_FILE = join(import.meta.dirname, '..', '..', 'docs', 'performance.json')
 
 /** The benchmarks of the report, in the order of the page. */
-export const PART_NAMES = ['content', 'gateway', 'move-home', 'writes', 'library', 'lists', 'failover'] as const
+export const PART_NAMES = [
+  'content',
+  'gateway',
+  'network',
+  'move-home',
+  'writes',
+  'library',
+  'lists',
+  'failover',
+] as const
 
 /** The result of one benchmark. */
 export interface Part {
