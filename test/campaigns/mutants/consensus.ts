@@ -202,6 +202,7 @@ export const consensusMutants: readonly Mutant[] = [
     find: 'timeMs: entryMs,',
     replace: 'timeMs: entryMs + (Date.now() % 1000),',
     harm: 'Peers forget outcomes at different times: their states differ.',
+    test: { file: 'test/simulation/scenarios/peer/machine.test.ts' },
   },
   {
     id: 'c-p42-committed-time-goes-back',
@@ -273,6 +274,7 @@ export const consensusMutants: readonly Mutant[] = [
     find: 'if (cause instanceof DataLossError || this.#isDuplicated) {',
     replace: 'if (this.#isDuplicated) {',
     harm: 'A peer that has lost confirmed entries votes after its restart.',
+    test: { file: 'test/simulation/scenarios/peer/peers.long.test.ts' },
   },
   {
     id: 'c-database-is-given-up-without-a-leader',
@@ -346,6 +348,7 @@ export const consensusMutants: readonly Mutant[] = [
     find: "if (response.kind === 'retry' || response.kind === 'refused') pending.attemptsInDoubt -= 1",
     replace: 'pending.attemptsInDoubt -= 1',
     harm: 'A client learns that nothing was proposed, but the write takes effect.',
+    test: { file: 'test/simulation/scenarios/peer/peers.long.test.ts' },
   },
   {
     id: 'c-p44-broken-call-taken-for-not-proposed',
@@ -379,12 +382,21 @@ export const consensusMutants: readonly Mutant[] = [
     harm: 'A linearizable read on a peer that lags shows an old state.',
   },
   {
+    id: 'c-local-read-needs-a-leader',
+    file: `${replica}/reads.ts`,
+    find: "consistency === 'linearizable' ? await this.#readIndex(signal) : 0",
+    replace: 'await this.#readIndex(signal)',
+    harm: 'The last peer cannot list the pins, so nobody can rescue them.',
+    test: { file: 'packages/consensus/test/three-peers.test.ts', name: 'no quorum' },
+  },
+  {
     id: 'c-leader-reads-without-a-quorum',
     breaks: 'P15, P19',
     file: `${replica}/reads.ts`,
     find: '? confirmCommitIndex(this.#runtime)',
     replace: '? Promise.resolve(this.#runtime.appliedIndex)',
     harm: 'A former leader that does not know its successor yet answers with an old state.',
+    test: { file: 'test/simulation/scenarios/peer/peers.long.test.ts' },
   },
   {
     id: 'c-read-joins-a-confirmation-under-way',

@@ -24,6 +24,14 @@ export const uploadMutants: readonly Mutant[] = [
     test: { file: UPLOADS, name: 'one version for get' },
   },
   {
+    id: 'content-upload-succeeds-with-one-copy',
+    file: 'packages/cli/src/wait.ts',
+    find: 'limit: SAFE_COPIES,',
+    replace: 'limit: 1,',
+    harm: '`add` succeeds, the user deletes the files, and the only disk with a copy breaks.',
+    test: { file: 'test/end-to-end/add.full.test.ts', name: 'says why there is no second copy' },
+  },
+  {
     id: 'content-upload-accepts-an-empty-version',
     file: 'packages/catalog/src/versions/empty-version.ts',
     find: 'options.allowEmpty === true || cid.equals(newest)',

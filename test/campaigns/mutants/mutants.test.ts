@@ -47,6 +47,19 @@ describe('mutants', () => {
     expect(named.filter((mistake) => !listed.includes(`| ${mistake} |`))).toEqual([])
   })
 
+  it('break each promise of docs/VERIFICATION.md, and name one of its tests', () => {
+    const page = readFileSync(new URL('docs/VERIFICATION.md', root), 'utf8')
+    const section = page.slice(page.indexOf('## Promises'), page.indexOf('## Progress'))
+    const promises = section.split(/^\d+\. /mu).slice(1)
+    expect(promises).not.toEqual([])
+
+    for (const promise of promises) {
+      const id = /Mutant: `(.+?)`/u.exec(promise)?.[1]
+      const file = mutants.find((mutant) => mutant.id === id)?.test?.file
+      expect(promise).toContain(`(../${file})`)
+    }
+  })
+
   it('no two do the same', () => {
     const seen = mutants.map((mutant) => JSON.stringify([...changed(mutant)].map(([file, [, after]]) => [file, after])))
     expect(new Set(seen).size).toBe(seen.length)

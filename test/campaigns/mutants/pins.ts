@@ -11,6 +11,7 @@ export const pinMutants: readonly Mutant[] = [
     find: 'if (eligible.length < min) throw tooFewPeers(request, candidates)\n',
     replace: '',
     harm: 'A pin has fewer copies than its minimum, and nobody learns about it.',
+    test: { file: 'packages/placement/test/allocate.test.ts' },
   },
   {
     id: 'a-removed-peer-is-chosen',
@@ -46,6 +47,7 @@ export const pinMutants: readonly Mutant[] = [
     find: 'Math.max(0, clocks.passedMs())',
     replace: 'Math.max(0, clock.wallMs())',
     harm: 'A leader with a wrong clock removes pins that have to stay.',
+    test: { file: 'packages/consensus/test/expiry.test.ts' },
   },
   {
     id: 'a-duties-outlive-the-leadership',

@@ -39,6 +39,7 @@ export const requestMutants: readonly Mutant[] = [
     find: 'if (requests.length === 0) return undefined',
     replace: 'if (removed.length > 0) return undefined',
     harm: 'Content is deleted although a request still wants it.',
+    test: { file: 'packages/consensus/test/machine/pin-requests.test.ts' },
   },
   {
     id: 'q-removal-without-its-successor',

@@ -11,6 +11,7 @@ export const storageMutants: readonly Mutant[] = [
     find: 'await this.#store.batch([...operations, headOperation], { sync: true })',
     replace: 'await this.#store.batch([...operations, headOperation], { sync: false })',
     harm: 'Votes and confirmed entries are lost when the power fails.',
+    test: { file: 'test/simulation/scenarios/peer/storage.test.ts' },
   },
   {
     id: 's-term-goes-back',
