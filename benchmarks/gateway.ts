@@ -1,9 +1,10 @@
 /**
- * The gateway of one peer beside that of Kubo, and the memory of the peer during a large download to a slow reader.
+ * The gateway of one peer beside that of Kubo, its CPU time for each hash function, and the memory of the peer during a
+ * large download to a slow reader.
  *
  * ```
  * npm run bench -- gateway
- * npm run bench -- gateway --only small --seconds 10     parts: small, large, memory
+ * npm run bench -- gateway --only small --seconds 10     parts: small, large, hashes, memory
  * npm run bench -- gateway --quick                       tiny sizes, to try it
  * ```
  *
@@ -24,8 +25,8 @@ import { ipfsNodeOf, SpawnedCluster, type SpawnedPeer, until } from '../test/sup
 import { alternate, figureText, median, record, type Runs } from './support/comparison.ts'
 import { HttpConnection } from './support/connections.ts'
 import { download } from './support/http-content.ts'
-import { say } from './support/script.ts'
-import { cpuSecondsOfProcess, mebibytesOf } from './support/usage.ts'
+import { printTable, say } from './support/script.ts'
+import { cpuSecondsOfProcess, measureCost, mebibytesOf } from './support/usage.ts'
 
 const CONNECTIONS = 16
 const FOLDERS = 12
@@ -40,12 +41,16 @@ const PAUSES = 4
 const PAUSE_MS = 1000
 /** The garbage collector alone changes the memory by less than this. */
 const MAX_GROWTH_MIB = 100
+/** The hash functions of `pinset add` that Node.js lacks, after the usual function. */
+const HASHES = ['sha2-256', 'blake3', 'blake2b-256']
+/** The most CPU time for a download with another hash function, as a multiple of that with sha2-256. */
+const MAX_HASH_RATIO = 2
 
 const { values } = parseArgs({
   options: {
     quick: { type: 'boolean', default: false },
     seconds: { type: 'string' },
-    only: { type: 'string', default: 'small,large,memory' },
+    only: { type: 'string', default: 'small,large,hashes,memory' },
   },
 })
 // Blocks leave the cache after 30 seconds. In a short run, reading them all again would decide the result.
@@ -75,9 +80,9 @@ try {
     theirs: { url: await kubo.gateway(), pids: [kubo.pid ?? 0] },
   }
   /** @returns the path of the content at both gateways. */
-  const addToBoth = async (path: string): Promise<string> => {
-    const theirs = await kubo.run('add', '--recursive', '--quieter', path)
-    const ours = await add(peer, path)
+  const addToBoth = async (path: string, ...flags: readonly string[]): Promise<string> => {
+    const theirs = await kubo.run('add', '--recursive', '--quieter', ...flags, path)
+    const ours = await add(peer, path, ...flags)
     if (ours !== `/ipfs/${theirs.trim()}`) throw new Error(`Pinset has made ${ours}, and Kubo ${theirs}`)
     return ours
   }
@@ -97,6 +102,13 @@ try {
     const digest = writeLargeFile(join(directory, 'large'), size.largeMiB)
     await compareLargeFile(servers, await addToBoth(join(directory, 'large')), digest)
   }
+  if (parts.includes('hashes')) {
+    const file = join(directory, 'hashed')
+    const digest = writeLargeFile(file, size.largeMiB)
+    const paths = []
+    for (const hash of HASHES) paths.push(await addToBoth(file, '--cid-version=1', `--hash=${hash}`))
+    await compareHashes(servers.ours, paths, digest)
+  }
   if (parts.includes('memory')) {
     writeLargeFile(join(directory, 'slow'), size.slowMiB)
     const path = await add(peer, join(directory, 'slow'))
@@ -107,8 +119,8 @@ try {
   rmSync(directory, { recursive: true, force: true })
 }
 
-async function add(peer: SpawnedPeer, path: string): Promise<string> {
-  const cid = (await peer.must('add', '--quieter', '--wait', '--public', '--no-preserve', path)).trim()
+async function add(peer: SpawnedPeer, path: string, ...flags: readonly string[]): Promise<string> {
+  const cid = (await peer.must('add', '--quieter', '--wait', '--public', '--no-preserve', ...flags, path)).trim()
   await until('the content is public', async () => {
     return (await fetch(`${peer.runFile.gateway}/ipfs/${cid}?format=raw`, { method: 'HEAD', signal })).ok
   })
@@ -206,13 +218,44 @@ async function requestFiles(
 async function compareLargeFile(servers: Record<keyof Runs, Server>, path: string, digest: string): Promise<void> {
   const runs = await alternate(size.runs, async (side) => {
     const beginMs = performance.now()
-    const hash = createHash('sha1')
-    for await (const chunk of await download(servers[side].url + path, { signal })) hash.update(chunk)
-    if (hash.digest('hex') !== digest) throw new Error(`${servers[side].url} has sent wrong bytes`)
+    await downloadChecked(servers[side].url + path, digest)
     return (size.largeMiB * 1000) / (performance.now() - beginMs)
   })
   const conditions = `${size.largeMiB} MiB, one connection; only Pinset checks hashes`
   record({ title: 'Gateway: a large file', other: 'Kubo', unit: 'MiB/s', better: 'higher', conditions, ...runs })
+}
+
+/** @param paths - of the same file with each of `HASHES`. */
+async function compareHashes({ url, pids }: Server, paths: readonly string[], digest: string): Promise<void> {
+  for (const path of paths) await downloadChecked(url + path, digest)
+
+  const msPerMiB = paths.map((): number[] => [])
+  for (let run = 0; run < 2 * size.runs - 1; run += 1) {
+    for (const [at, path] of paths.entries()) {
+      const { cpuSeconds } = await measureCost(pids, () => downloadChecked(url + path, digest))
+      msPerMiB[at]?.push((cpuSeconds * 1000) / size.largeMiB)
+    }
+  }
+
+  const ratios = msPerMiB.map((runs) => median(runs) / median(msPerMiB[0] ?? []))
+  printTable([
+    [`A download of ${size.largeMiB} MiB`, 'CPU ms/MiB of peer and node', 'runs', `times ${HASHES[0]}`],
+    ...msPerMiB.map((runs, at) => [
+      HASHES[at] ?? '',
+      figureText(median(runs)),
+      runs.map((each) => figureText(each)).join(' '),
+      ratios[at]?.toFixed(2) ?? '',
+    ]),
+  ])
+  // A tiny download is shorter than a tick of the CPU clock.
+  if (!values.quick && Math.max(...ratios) > MAX_HASH_RATIO) process.exitCode = 1
+}
+
+/** @param digest - see `writeLargeFile`. */
+async function downloadChecked(url: string, digest: string): Promise<void> {
+  const hash = createHash('sha1')
+  for await (const chunk of await download(url, { signal })) hash.update(chunk)
+  if (hash.digest('hex') !== digest) throw new Error(`${url} has sent wrong bytes`)
 }
 
 async function measureMemory({ url, pids }: Server, path: string, format: string): Promise<void> {
