@@ -1,7 +1,4 @@
 /** Computes and checks the hashes of blocks. */
-import { blake2b } from '@noble/hashes/blake2.js'
-import { blake3 } from '@noble/hashes/blake3.js'
-import { keccak_256, keccak_512 } from '@noble/hashes/sha3.js'
 import { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
 import * as Digest from 'multiformats/hashes/digest'
@@ -11,6 +8,7 @@ import { createHash, hash } from 'node:crypto'
 import { dagPb } from './codecs/ipld-codecs.ts'
 import { OTHER_CODECS } from './codecs/other-codecs.ts'
 import { type Codec, CODECS, MAX_INLINE_BYTES } from './links.ts'
+import { createBlake2b, createBlake3, createKeccak } from './wasm/wasm-hashes.ts'
 
 export const RAW = raw.code
 export const DAG_PB = dagPb.code
@@ -21,6 +19,12 @@ interface HashFunction {
   /** Only a function without a fixed length uses `length`. The caller shortens the result. */
   readonly digest: (bytes: Uint8Array, length?: number) => Uint8Array
 }
+
+/** The same limit as in Kubo. Anybody could make another block with the same short hash. */
+const MIN_DIGEST_BYTES = 20
+const MAX_DIGEST_BYTES = 128
+
+const longestBlake3 = createBlake3(MAX_DIGEST_BYTES)
 
 const native = (algorithm: string) => (bytes: Uint8Array) => hash(algorithm, bytes, 'buffer')
 
@@ -37,21 +41,15 @@ const HASHES = new Map<number, HashFunction>([
   [0x19, { name: 'shake-256', digest: (bytes) => createHash('shake256', { outputLength: 64 }).update(bytes).digest() }],
   [0xb260, { name: 'blake2s-256', digest: native('blake2s256') }],
   // Node.js has only one length of BLAKE2b, and neither Keccak nor BLAKE3.
-  [0x1b, { name: 'keccak-256', digest: (bytes) => keccak_256(bytes) }],
-  [0x1d, { name: 'keccak-512', digest: (bytes) => keccak_512(bytes) }],
-  [
-    0x1e,
-    { name: 'blake3', digest: (bytes, length = 32) => blake3(bytes, { dkLen: Math.min(length, MAX_DIGEST_BYTES) }) },
-  ],
+  [0x1b, { name: 'keccak-256', digest: createKeccak(256).digest }],
+  [0x1d, { name: 'keccak-512', digest: createKeccak(512).digest }],
+  [0x1e, { name: 'blake3', digest: (bytes, length = 32) => longestBlake3.digest(bytes).subarray(0, length) }],
   ...Array.from({ length: 45 }, (_, index): [number, HashFunction] => {
-    const dkLen = 20 + index
-    return [0xb200 + dkLen, { name: `blake2b-${dkLen * 8}`, digest: (bytes) => blake2b(bytes, { dkLen }) }]
+    const length = MIN_DIGEST_BYTES + index
+    return [0xb200 + length, { name: `blake2b-${length * 8}`, digest: createBlake2b(length).digest }]
   }),
 ])
 export const IDENTITY = 0x00
-/** The same limit as in Kubo. Anybody could make another block with the same short hash. */
-const MIN_DIGEST_BYTES = 20
-const MAX_DIGEST_BYTES = 128
 
 /**
  * Checks that a node can store a block under this CID. Reads no block.
