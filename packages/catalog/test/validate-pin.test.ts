@@ -1,5 +1,6 @@
 import { DEFAULT_PIN_OPTIONS, InvalidRequestError, type PinRequest } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
+import { create as createDigest } from 'multiformats/hashes/digest'
 import { describe, expect, it } from 'vitest'
 
 import { validatePinRequest } from '../src/checks/validate-pin.ts'
@@ -41,6 +42,8 @@ describe('validatePinRequest', () => {
       /the metadata value of "key" contains .* U\+2028/,
     ],
     ['a new line in a metadata key', { metadata: { 'a\nb': '' } }, /the metadata key "a\\nb" contains .* U\+000A/],
+    ['a piece of Filecoin', { cid: CID.createV1(0xf101, createDigest(0x1012, new Uint8Array(32))) }, /its payload/],
+    ['a piece in version 2', { cid: CID.createV1(0x55, createDigest(0x1011, new Uint8Array(34))) }, /its payload/],
     ['half a surrogate pair', { metadata: { '\ud800': '' } }, /U\+D800/],
   ])('validatePinRequest() refuses %s', (_, changes, message) => {
     expect(() => validatePinRequest({ ...request, ...changes })).toThrow(InvalidRequestError)

@@ -36,6 +36,16 @@ describe('splitCar', () => {
     expect((await split(Buffer.of(header.length, ...header), 5)).roots).toEqual([])
   })
 
+  it('says that a header has metadata', async () => {
+    const header = dagCbor.encode({ version: 1, roots: [], name: 'an app' })
+    await expect(split(Buffer.of(header.length, ...header), 5)).rejects.toThrow(/^cannot be imported: .* metadata/u)
+  })
+
+  it('says where the padding of a file begins', async () => {
+    const padded = Buffer.concat([car, Buffer.alloc(100)])
+    await expect(split(padded, 50)).rejects.toThrow(`zeros instead of a block after ${car.length} bytes`)
+  })
+
   it('takes the largest block, and refuses a larger one before it reads its bytes', async () => {
     const bytes = randomBytes(MAX_BLOCK_BYTES)
     const cid = cidOf(bytes, 'raw', 'sha2-256', 1)

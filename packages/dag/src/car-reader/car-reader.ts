@@ -1,6 +1,6 @@
 /** Reads CAR files of version 1 and 2 with `@ipld/car`. Each length is checked before its bytes are read. */
 import { type BytesReader, readBlockHead, readHeader } from '@ipld/car/decoder'
-import { checkDecodedCid, sumBy } from '@pinset/model'
+import { attempt, checkDecodedCid, sumBy } from '@pinset/model'
 import { allocate, LARGE_BYTES, release } from '@pinset/resources'
 import { CID } from 'multiformats/cid'
 
@@ -26,7 +26,8 @@ export interface SplitCar {
 
 interface CarErrors {
   malformed(problem: string): Error
-  tooLarge(problem: string): Error
+  /** The file may be valid for other programs. */
+  unsupported(problem: string): Error
 }
 
 /**
@@ -35,7 +36,7 @@ interface CarErrors {
  * @throws {Error} when the file is malformed, or has a block of more than `MAX_BLOCK_BYTES`. `blocks` throws too.
  */
 export async function readCar(chunks: AsyncIterable<Uint8Array>): Promise<Car> {
-  return await decodeCar(new CarSource(chunks), { malformed: Error, tooLarge: Error })
+  return await decodeCar(new CarSource(chunks), { malformed: Error, unsupported: Error })
 }
 
 /**
@@ -50,7 +51,7 @@ export async function splitCar(chunks: AsyncIterable<Uint8Array>, toError: (text
   const source = new CarSource(chunks)
   const { roots, blocks } = await decodeCar(source, {
     malformed: (problem) => toError(`is not a CAR file, or is incomplete: ${problem}`),
-    tooLarge: (problem) =>
+    unsupported: (problem) =>
       toError(`cannot be imported: ${problem}. To keep it as an ordinary file, add it without --format car`),
   })
 
@@ -80,17 +81,29 @@ async function decodeCar(source: CarSource, errors: CarErrors): Promise<Car> {
     }
   const refuseSection = explain('it has a section that is not valid')
 
-  const { roots, end } = await readRoots(source).catch(explain('its header is not valid'))
+  const reader = new HeaderReader(source)
+  const { roots, end } = await readRoots(reader).catch((error: unknown) => {
+    if (!reader.hasMetadata) return explain('its header is not valid')(error)
+    throw errors.unsupported('its header has metadata, as in DASL, and a pin cannot keep this metadata')
+  })
 
   async function* blocks(): AsyncGenerator<Block> {
-    while (source.pos < end && (await source.upTo(1)).length > 0) {
+    while (source.pos < end) {
+      const [first] = await source.upTo(1)
+      if (first === undefined) break
+      if (first === 0) {
+        throw errors.unsupported(
+          `it has zeros instead of a block after ${source.pos} bytes. If they are padding, as in a Filecoin piece, cut the file to this size`,
+        )
+      }
+
       const { cid, blockLength } = await readCheckedHead(source).catch(refuseSection)
       if (blockLength > MAX_BLOCK_BYTES) {
-        throw errors.tooLarge(
+        throw errors.unsupported(
           `it has a block of ${blockLength} bytes, but IPFS nodes exchange at most ${MAX_BLOCK_BYTES}`,
         )
       }
-      if (cid.bytes.length + blockLength > MAX_SECTION_BYTES) throw errors.tooLarge('it has a CID that is too long')
+      if (cid.bytes.length + blockLength > MAX_SECTION_BYTES) throw errors.unsupported('it has a CID that is too long')
       if (source.pos + blockLength > end) throw errors.malformed(TOO_SHORT)
 
       yield { cid, bytes: await source.exactly(blockLength, true).catch(refuseSection) }
@@ -110,8 +123,8 @@ async function readCheckedHead(source: CarSource): ReturnType<typeof readBlockHe
 }
 
 /** Returns the roots, and the position at which the blocks end. In version 2, an index follows them. */
-async function readRoots(source: CarSource): Promise<{ readonly roots: readonly CID[]; readonly end: number }> {
-  const header = await readHeader(acceptNullRoots(source))
+async function readRoots(reader: BytesReader): Promise<{ readonly roots: readonly CID[]; readonly end: number }> {
+  const header = await readHeader(reader)
   if (!header.roots.every((root) => root instanceof CID)) throw new TypeError('a root is not a CID')
 
   return {
@@ -120,20 +133,39 @@ async function readRoots(source: CarSource): Promise<{ readonly roots: readonly 
   }
 }
 
-/** Some programs in Go write null for no roots, but the library takes only a list. */
-function acceptNullRoots(source: CarSource): BytesReader {
-  const withNull = dagCbor.encode({ version: 1, roots: null })
+/** Gives the header to the library, which takes only a version and a list of roots. */
+class HeaderReader implements BytesReader {
+  readonly #source: CarSource
+  #header: Uint8Array = new Uint8Array()
 
-  return {
-    get pos() {
-      return source.pos
-    },
-    seek: (length) => source.seek(length),
-    upTo: (length) => source.upTo(length),
-    exactly: async (length, seek) => {
-      const bytes = await source.exactly(length, seek)
-      return Buffer.compare(bytes, withNull) === 0 ? dagCbor.encode({ version: 1, roots: [] }) : bytes
-    },
+  constructor(source: CarSource) {
+    this.#source = source
+  }
+
+  get pos(): number {
+    return this.#source.pos
+  }
+
+  /** Whether the header has further fields. */
+  get hasMetadata(): boolean {
+    const fields = Object(attempt(() => dagCbor.decode(this.#header))) as Record<string, unknown>
+    return fields['version'] === 1 && Array.isArray(fields['roots']) && Object.keys(fields).length > 2
+  }
+
+  seek(length: number): void {
+    this.#source.seek(length)
+  }
+
+  upTo(length: number): Promise<Uint8Array> {
+    return this.#source.upTo(length)
+  }
+
+  async exactly(length: number, seek?: boolean): Promise<Uint8Array> {
+    this.#header = await this.#source.exactly(length, seek)
+
+    // Some programs in Go write null for no roots.
+    const hasNullRoots = Buffer.compare(this.#header, dagCbor.encode({ version: 1, roots: null })) === 0
+    return hasNullRoots ? dagCbor.encode({ version: 1, roots: [] }) : this.#header
   }
 }
 
