@@ -1,6 +1,6 @@
 /** `readList` and `listedPinReader` together. The tests of `pinset pin import` have the lists of a real Kubo. */
 import { listedPinReader } from '@pinset/endpoints'
-import { messageOf } from '@pinset/interface'
+import { type ListedPin, messageOf } from '@pinset/interface'
 import { readList } from '@pinset/sources'
 import { readFileSync } from 'node:fs'
 import { Readable } from 'node:stream'
@@ -13,6 +13,9 @@ const page = (count: number): string => JSON.stringify({ count, results: [{ crea
 const NAMED = { cid: A, name: 'a', createdMs }
 const FILES = JSON.stringify({ data: { files: [{ name: 'a', cid: A, created_at: DATE }], next_page_token: 'next' } })
 const NFT = { cid: A, created: DATE, type: 'directory', pin: { cid: A, name: 'a' }, files: [{ name: 'b' }] }
+const B = 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn'
+const COLUMNS =
+  'PIN | Repl. Factor: -1 | Allocations: [everywhere] | Recursive | Metadata: no | Exp: ∞ | Added: unknown'
 const toMatcher = (each: unknown): unknown => (each instanceof RegExp ? expect.stringMatching(each) : each)
 
 /** The pins and the errors, in order. */
@@ -36,6 +39,11 @@ async function read(text: string, size = 65_536): Promise<unknown[]> {
     results.push(messageOf(error))
   }
   return results
+}
+
+function readClusterList(name: string): Promise<unknown[]> {
+  const url = new URL(`../../../test/compatibility/ipfs-cluster/lists/${name}.txt`, import.meta.url)
+  return read(readFileSync(url, 'utf8'))
 }
 
 describe('the formats of lists', () => {
@@ -127,6 +135,25 @@ describe('the formats of lists', () => {
     ],
     ['an unknown page', JSON.stringify({ count: 1, things: [{ cid: A }] }), [/no field "count"/]],
     ['a missing page', page(2), [{ cid: A }, /only 1 of 2 pins/]],
+    [
+      'an array of CIDs',
+      `\uFEFF["${A}", {"/": "${B}"},\n"/ipfs/${A}/a b"]`,
+      [{ cid: A }, { cid: B }, { path: `/ipfs/${A}/a b` }],
+    ],
+    ['an array with other values', `["",\n7,\nnull,\n["${A}"]]`, [/^1: /, /^2: /, /^3: /, /^4: /]],
+    ['the strings of jq', `"${A}"\n"${B}"\n"${A}\n`, [{ cid: A }, { cid: B }, /^3: /]],
+    ['a link with an option', JSON.stringify({ '/': A, visibility: 'private' }), [/no field "\/"/]],
+    ['an error of `ipfs refs`', JSON.stringify({ Ref: '', Err: 'not found' }), [/^1: not found$/]],
+    ['a root that was not pinned', JSON.stringify({ Root: { Cid: { '/': A }, PinErrorMsg: 'gone' } }), [/^1: gone$/]],
+    ['an added file whose name looks like a header', `added ${A} a,cid\n`, [{ cid: A, name: 'a,cid' }]],
+    [
+      'added files without their folder',
+      `added ${B} a\nadded ${A} a/b\n`,
+      [{ name: 'a' }, null, /"a" from line 2 on were not/],
+    ],
+    ['a cut-off line of `ipfs add`', `added ${A} a\nadded ${B} pho`, [{ name: 'a' }, /cut off: line 2/]],
+    ['a pin with a slash in its name', JSON.stringify({ name: 'a/b', cid: A }), [{ cid: A, name: 'a/b' }]],
+    ['a name with the separator of the columns', `${A} | a | PIN | b | ${COLUMNS}\n`, [{ name: 'a | PIN | b' }]],
     ['a cut-off name', `${A} direct a\n${A} direct b`, [{ name: 'a' }, /cut off: line 2/]],
   ])('reads %s, in chunks of any size', async (_what, text, wanted) => {
     const results = wanted.map(toMatcher)
@@ -140,6 +167,38 @@ describe('the formats of lists', () => {
     )
     const indented = text.replaceAll(/.+/gu, (line) => JSON.stringify(JSON.parse(line), null, 4))
     expect(await read(indented)).toEqual(await read(text))
+  })
+
+  it('reads the text of `ipfs-cluster-ctl pin ls` like its JSON, or refuses a line that lacks an option', async () => {
+    const pins = (await readClusterList('pin-ls-json')) as (ListedPin | null)[]
+    const wanted = pins.map((pin) => {
+      if (pin === null) return null
+
+      const { cid, name, mode, replicationFactorMin, replicationFactorMax, createdMs, metadata, expireAtMs } = pin
+      const isComplete = Object.keys(metadata).length === 0 && expireAtMs === null
+      const shown = { cid, name, mode, replicationFactorMin, replicationFactorMax, createdMs }
+      return isComplete ? shown : toMatcher(/--enc=json pin ls/u)
+    })
+
+    // IPFS Cluster calls the root of a sharded pin direct.
+    expect(wanted).toContainEqual(expect.objectContaining({ name: 'film', mode: 'recursive' }))
+    expect(await readClusterList('pin-ls-text')).toMatchObject(wanted)
+  })
+
+  it.each(['add-text', 'add-json'])('takes only the folder from the list %s of ipfs-cluster-ctl', async (name) => {
+    expect(await readClusterList(name)).toMatchObject([null, null, null, { name: 'photos', mode: 'recursive' }])
+  })
+
+  it('reads the status of ipfs-cluster-ctl only as JSON', async () => {
+    expect(await readClusterList('status-json')).toMatchObject([
+      { name: 'holiday ü/2024', metadata: { app: 'photos' } },
+    ])
+    expect(await readClusterList('status-text')).toEqual([toMatcher(/^1: .*`pin ls`/u), toMatcher(/^2: /u)])
+  })
+
+  it('limits the folders that wait for their line', async () => {
+    const lines = Array.from({ length: 1100 }, (_, at) => `added ${A} ${`${at}`.padEnd(1000, 'n')}/file\n`)
+    expect((await read(lines.join(''))).at(-1)).toContain('too many folders')
   })
 
   it('reports an error wherever JSON is cut off', async () => {

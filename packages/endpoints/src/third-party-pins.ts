@@ -3,7 +3,7 @@
  * no pin.
  */
 import { InvalidRequestError, PIN_LIMITS } from '@pinset/interface'
-import { findThirdPartyKeys, readThirdPartyDate } from '@pinset/model'
+import { attempt, findThirdPartyKeys, readThirdPartyDate, unescapeKuboName } from '@pinset/model'
 
 import { OPTION_FIELDS, REQUEST_FIELDS } from './formats.ts'
 
@@ -11,8 +11,25 @@ export type PinFields = Readonly<Record<string, unknown>>
 
 const PIN_LS = /^(\w+) (recursive|direct|indirect)(?: (.*))?$/su
 const PIN_REMOTE_LS = /^(\w+)\s+(?:queued|pinning|pinned|failed)(?:\s+(.*))?$/su
-/** `ipfs pin remote ls` escapes backslashes and invisible characters, as Go does. */
-const ESCAPE = /\\(?:\\|u([\da-f]{4})|U(000[\da-f]{5}))/gu
+const PIN_ADD = /^pinned (\w+) (recursive|direct)ly$/u
+const DAG_IMPORT = /^Pinned root\t(\w+)\tsuccess$/u
+/** The columns of `ipfs-cluster-ctl pin ls`. The name may contain their separator. */
+const CLUSTER_PIN_LS = new RegExp(
+  [
+    String.raw`^(?<cid>\w+)`,
+    '(?<name>.*)',
+    '(?<type>(?:[A-Z]+-)?PIN)(?<direct>-DIRECT)?',
+    String.raw`Repl\. Factor: (?<min>-?\d+)(?:--(?<max>-?\d+))?`,
+    String.raw`Allocations: \[[\w ]*\]`,
+    String.raw`[\w-]+`,
+    'Metadata: (?<metadata>yes|no)',
+    String.raw`Exp: (?<expiry>∞|[\d :-]+)`,
+    String.raw`Added: (?<added>unknown|[\d :-]+)$`,
+  ].join(String.raw` \| `),
+  'su',
+)
+/** Several words with a CID among them. A path or a URL has a slash in its first word. */
+const CID_IN_TEXT = /^\w{46,}\s|^[^\s/]+\s(?:.*\s)?\w{46}/su
 
 /** Other programs use these keys too. */
 const SHARED_KEYS = new Set(['cid', 'name', 'timestamp', 'metadata'])
@@ -21,28 +38,72 @@ const OPTION_KEYS = [...Object.keys({ ...OPTION_FIELDS, ...REQUEST_FIELDS }), 'm
   (key) => !SHARED_KEYS.has(key),
 )
 
-/** A text in the result is a CID or an address without any options. */
+/**
+ * A text in the result is a CID or an address without any options.
+ *
+ * @throws {InvalidRequestError} when the line has a CID, but does not say how to pin it.
+ */
 export function translateText(line: string): PinFields | string | null {
+  // An element of a JSON array, or a line of `jq`.
+  if (line.startsWith('"')) return attempt(() => JSON.parse(line) as string) ?? line
   if (!line.includes(' ') && !line.includes('\t')) return line
-  const local = PIN_LS.exec(line)
+
+  const local = PIN_LS.exec(line) ?? PIN_ADD.exec(line) ?? DAG_IMPORT.exec(line)
   if (local !== null) return translateKubo({ Cid: local[1], Type: local[2], Name: local[3] })
+
   const remote = PIN_REMOTE_LS.exec(line)
-  if (remote === null) return line
-  const Name = remote[2]?.replaceAll(ESCAPE, (_, short?: string, long?: string) =>
-    String.fromCodePoint(Number.parseInt(short ?? long ?? '5c', 16)),
+  if (remote !== null) return translateKubo({ Cid: remote[1], Name: unescapeKuboName(remote[2] ?? '') })
+
+  const columns = CLUSTER_PIN_LS.exec(line)?.groups
+  if (columns !== undefined) return translateClusterColumns(columns)
+
+  if (!CID_IN_TEXT.test(line)) return line
+  throw new InvalidRequestError(
+    `${JSON.stringify(line.slice(0, 120))} is not a pin; import the output of \`pin ls\` or \`add\`, or keep only the CID in each line`,
   )
-  return translateKubo({ Cid: remote[1], Name })
+}
+
+/** The text shows no metadata, and its times have no zone. The date only orders the versions, so it counts as UTC. */
+function translateClusterColumns(columns: Readonly<Record<string, string | undefined>>): PinFields {
+  const { cid, name, type = '', direct, min, max = min, metadata, expiry, added } = columns
+  if (metadata === 'yes' || expiry !== '∞') {
+    throw new InvalidRequestError(
+      'this text lacks the metadata or the exact expiry of the pin; import the output of `ipfs-cluster-ctl --enc=json pin ls` or `pinset state export --pins-only`',
+    )
+  }
+
+  return {
+    cid,
+    name: toPrintable(name),
+    type: type.toLowerCase(),
+    mode: direct === undefined ? 'recursive' : 'direct',
+    replication_factor_min: Number(min),
+    replication_factor_max: Number(max),
+    timestamp: readThirdPartyDate(`${added?.replace(' ', 'T')}Z`),
+  }
 }
 
 /** Returns a pin of Pinset or IPFS Cluster unchanged. The caller refuses its unknown fields, so no option is lost. */
 export function translateJson(json: PinFields, isOrigin: (text: string) => boolean): PinFields | string | null {
   if ('Cid' in json) return translateKubo(json)
-  if (typeof json['error'] === 'string') throw new InvalidRequestError(json['error'].slice(0, 200))
+
+  // `ipfs dag import` writes `Root`, and `ipfs refs` writes `Ref` and `Err`. A link in DAG-JSON has only a slash.
+  const { Cid: importedCid, PinErrorMsg: importError } = Object(json['Root']) as PinFields
+  const error = json['error'] ?? [json['Err'], importError].find(Boolean)
+  if (typeof error === 'string') throw new InvalidRequestError(error.slice(0, 200))
+
+  const cid = importedCid ?? json['Ref'] ?? findLink(json)
+  if (cid !== undefined) return translateKubo({ Cid: cid })
 
   const isStatus = 'peer_map' in json || 'requestid' in json || ('pin' in json && !('cid' in json))
   if (isStatus) return translateStatus(json, isOrigin)
 
   return isThirdPartyRecord(json) ? translateThirdPartyRecord(json) : json
+}
+
+/** Further keys may be options, which must not get lost. */
+function findLink(json: PinFields): unknown {
+  return '/' in json && Object.keys(json).length === 1 ? json['/'] : undefined
 }
 
 /** An unknown key alone is not enough, because it may be a misspelled option, such as `visibilty`. */

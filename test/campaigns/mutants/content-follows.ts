@@ -55,6 +55,14 @@ export const followMutants: readonly Mutant[] = [
     test: { file: rules, name: 'replaces the pinset' },
   },
   {
+    id: 'content-follow-list-lacks-folder',
+    file: 'packages/sources/src/lists/added-lines.ts',
+    find: '  folders.checkNoneIsOpen()\n',
+    replace: '',
+    harm: 'A cut-off output of `add` counts as a complete list, although its files get no pin.',
+    test: { file: 'packages/api/test/list-formats.test.ts', name: 'added files without their folder' },
+  },
+  {
     id: 'content-follow-has-no-quota',
     file: `${follows}/follow-table.ts`,
     find: '{ maxBytes: follow.maxBytes || null, maxPins: follow.maxPins || null }',

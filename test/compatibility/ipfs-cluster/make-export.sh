@@ -1,5 +1,6 @@
 #!/bin/bash
 # Writes export.ndjson: the output of the real `ipfs-cluster-service state export` for a pin of every kind.
+# The folder `lists` gets the output of `ipfs-cluster-ctl` for these pins, and for added folders.
 # Needs Go, curl, openssl, and the Kubo of test/support/kubo/build.sh. The first time takes some minutes.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
@@ -7,8 +8,9 @@ cache=${XDG_CACHE_HOME:-$HOME/.cache}/pinset
 kubo=$cache/kubo-0.43.0
 service=$cache/ipfs-cluster-service
 [ -x "$service" ] || GOBIN=$cache go install github.com/ipfs-cluster/ipfs-cluster/cmd/ipfs-cluster-service@v1.1.6
+[ -x "$cache/ipfs-cluster-ctl" ] || GOBIN=$cache go install github.com/ipfs-cluster/ipfs-cluster/cmd/ipfs-cluster-ctl@v1.1.6
 directory=$(mktemp -d)
-export IPFS_PATH=$directory/ipfs IPFS_CLUSTER_PATH=$directory/cluster IPFS_TELEMETRY=off
+export IPFS_PATH=$directory/ipfs IPFS_CLUSTER_PATH=$directory/cluster IPFS_TELEMETRY=off CLUSTER_PEERNAME=alice TZ=UTC
 trap 'kill $(jobs -p) 2>/dev/null; wait; rm -rf "$directory"' EXIT
 ipfs=/ip4/127.0.0.1/tcp/25001
 api=http://127.0.0.1:29094
@@ -38,6 +40,18 @@ pin "$(add origins)" 'name=origins&origins=/ip4/10.0.0.5/tcp/4001/p2p/12D3KooWDp
 pin "$(add update)" "name=updated&pin-update=$named"
 head -c 1200000 /dev/zero | openssl enc -aes-128-ctr -K 00 -iv 00 2>/dev/null >"$directory/film"
 curl -sf -F "file=@$directory/film" "$api/add?shard=true&shard-size=500000&name=film&replication=1" >>"$directory/log"
+
+ctl() { "$cache/ipfs-cluster-ctl" --host /ip4/127.0.0.1/tcp/29094 "$@"; }
+mkdir -p "$here/lists" "$directory/photos/2024"
+echo cat >"$directory/photos/cat.jpg"
+echo dog >"$directory/photos/2024/dog.jpg"
+for encoding in text json; do
+  ctl --enc=$encoding pin ls >"$here/lists/pin-ls-$encoding.txt"
+  ctl --enc=$encoding status "$named" >"$here/lists/status-$encoding.txt"
+  ctl --enc=$encoding add -r "$directory/photos" >"$here/lists/add-$encoding.txt"
+  ctl pin rm --no-status "$(ctl add -r -Q "$directory/photos")" >>"$directory/log"
+done
+
 kill -INT $cluster
 wait $cluster || true
 "$service" state export -f "$here/export.ndjson" 2>>"$directory/log"

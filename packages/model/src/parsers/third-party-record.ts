@@ -11,6 +11,7 @@ const SPELLINGS = {
 const ISO_DATE = /^\d{4}-\d\d-\d\d/u
 /** As milliseconds, a smaller number would be before 1974. So it counts seconds. */
 const MIN_UNIX_MS = 1e11
+const GO_ESCAPE = /\\(?:\\|u([\da-f]{4})|U(000[\da-f]{5}))/gu
 
 /** Returns the key or the column that has each field, or undefined if the record lacks the field. */
 export function findThirdPartyKeys(keys: readonly string[]): Record<keyof typeof SPELLINGS, string | undefined> {
@@ -28,4 +29,11 @@ export function readThirdPartyDate(value: unknown): string | undefined {
 
   const date = new Date(value < MIN_UNIX_MS ? value * 1000 : value)
   return date.getTime() > 0 ? date.toISOString() : undefined
+}
+
+/** In the text of `ipfs add` and `ipfs pin remote ls`, Kubo escapes backslashes and invisible characters as Go does. */
+export function unescapeKuboName(name: string): string {
+  return name.replaceAll(GO_ESCAPE, (_, short?: string, long?: string) =>
+    String.fromCodePoint(Number.parseInt(short ?? long ?? '5c', 16)),
+  )
 }

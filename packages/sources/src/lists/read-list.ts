@@ -1,6 +1,7 @@
 /** Finds the format of a list of pins by its first line. */
 import { findThirdPartyKeys, type Line, readLineBatches } from '@pinset/model'
 
+import { translateAddedLines } from './added-lines.ts'
 import { LIST_KEYS, listError, MAX_CHARACTERS } from './list-format.ts'
 
 const HEAD_BYTES = 4096
@@ -11,7 +12,7 @@ const JSON_DOCUMENT = /^(?:\[|\{\s*(?:\n|\}|"(?:Keys|count|results)"))/u
 /** A page in one line, which may be too long for the reader of lines. */
 const JSON_PAGE = new RegExp(String.raw`^\{.*"(?:${LIST_KEYS.join('|')})"\s*:\s*\[`, 'u')
 /** Kubo ends each line with a line break. People who write a list of CIDs may leave out the last one. */
-const KUBO_LINE = /^\w{40,}\s/u
+const KUBO_LINE = /^(?:added )?\w{40,}\s/u
 
 /**
  * Turns a list into one line for each pin, for `listedPinReader`. It streams plain lines, JSON and CSV.
@@ -31,12 +32,12 @@ export async function* readList(chunks: AsyncIterable<Uint8Array>): AsyncGenerat
     const start = head.toString('utf8', 0, HEAD_BYTES).trimStart()
     if (JSON_DOCUMENT.test(start) || JSON_PAGE.test(start)) {
       const { readJsonList } = await import('./json-list.ts')
-      yield* readJsonList(all)
+      yield* translateAddedLines(readJsonList(all))
     } else if (hasCsvHeader(start)) {
       const { readCsvList } = await import('./csv-list.ts')
       yield* readCsvList(readLineBatches(all, LINES))
     } else {
-      yield* readPlainLines(all)
+      yield* translateAddedLines(readPlainLines(all))
     }
   } finally {
     await source.return?.()
