@@ -45,12 +45,22 @@ describe('pinset deny', () => {
       [rule, '/ipfs/wrong'],
       [rule, '---'],
       ['name: x', 'version: 2', '---', rule],
+      ['---', 'version: 2', '---', rule],
     ]) {
       const result = await peer.run(['deny', 'add', '--file', await write('wrong.deny', lines)])
       expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining('line 2:') })
     }
     expect((await peer.run(['deny', 'rm', rule])).stderr).toContain('no such rule')
   })
+
+  it.each([[['---', 'version: 1', 'name: x', '---']], [['---']]])(
+    'reads a list that begins with %j',
+    async (header) => {
+      const rule = `/ipfs/${await cidText('after a header')}`
+      await deny('--file', await write('yaml.deny', [...header, rule]))
+      expect(await peer.run(['deny', 'rm', rule])).toMatchObject({ code: 0 })
+    },
+  )
 
   it('holds for IPNS names, their records and the providers of a CID', async () => {
     const { '': root } = await peer.add('root', 'name=named', { file: 'named file' })

@@ -105,6 +105,9 @@ async function readList(context: Context, path: string): Promise<readonly Pick<L
     }
   }
 
+  // A header in YAML may also begin with this line.
+  if (lines[0]?.text === '---') lines.shift()
+
   // The second of two joined lists must not turn the first one into a header.
   const end = lines.findIndex(({ text }) => /^(?:---$|[!+]?\/(?:ip[fn]s)?\/)/u.test(text))
   const header = lines[end]?.text === '---' ? lines.splice(0, end + 1) : []
