@@ -264,6 +264,21 @@ describe('an import', () => {
     for (const version of versions) await peer.untilPinned(version[''])
     expect(await peer.admin.has([thesis])).toEqual([true])
   })
+
+  it('waits only for the pins that fit, and advises more room', async () => {
+    await using home = await startPeer()
+    await home.add('root', 'name=film&visibility=private', { film: randomBytes(2500 * KB) })
+    await home.add('root', 'name=note', { note: 'small' })
+    const folder = await peer.writeFiles({ token: home.tokens.reader })
+
+    const from = [home.urls.api, '--token-file', `${folder}/token`]
+    const { code, stdout, stderr } = await peer.run(['state', 'import', ...from, '--wait'])
+
+    expect(code).toBe(2)
+    expect(stdout).toMatch(/verified on 1 machine: 1 of 2 pins.*reason: The content needs 2.5 MB/su)
+    expect(stderr).toContain('too little room')
+    expect(stdout + stderr).not.toContain('add the same files')
+  })
 })
 
 describe('a quota', () => {

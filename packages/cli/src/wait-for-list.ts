@@ -11,6 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import { CommandError, EXIT } from './command-error.ts'
 import type { Context } from './context.ts'
+import type { CopyFailure } from './files/remote-source.ts'
 import { visible } from './output/format.ts'
 import { findOldestCheck, noteOldestCheck } from './views/oldest-check.ts'
 import { countArrived, problemsOf } from './views/status-list.ts'
@@ -60,6 +61,8 @@ export interface ListWaitOptions {
    * @default 30000
    */
   readonly graceMs?: number
+  /** What the command could not copy from the source. It knows more about these pins than the peers. */
+  readonly notCopied?: CopyFailure | undefined
 }
 
 interface Reading {
@@ -77,15 +80,15 @@ interface StatusJson {
  * Waits until the pins have all their copies. Prints which pins are verified, however the wait ends.
  *
  * @throws {CommandError} with exit code 62 when some pins lack a copy at the time limit, after a time without progress,
- *   or when the polled peer stops responding.
+ *   or when the polled peer stops responding. The error of `notCopied` when only pins without room are left.
  */
 export async function waitForList(
   context: Context,
   pins: readonly { readonly cid: CID }[],
-  { minRevision, timeoutMs, graceMs = 30_000 }: ListWaitOptions,
+  { minRevision, timeoutMs, graceMs = 30_000, notCopied }: ListWaitOptions,
 ): Promise<void> {
   const signal = AbortSignal.any([context.signal, ...(timeoutMs === undefined ? [] : [AbortSignal.timeout(timeoutMs)])])
-  const wait = new ListWait(context, pins)
+  const wait = new ListWait(context, pins, notCopied)
 
   const details: string[] = []
   try {
@@ -103,6 +106,7 @@ export async function waitForList(
   }
 
   if (wait.missing.size === 0) return
+  if (notCopied !== undefined && wait.lacksOnlyRoom) throw notCopied.error
   throw new CommandError(
     `stopped waiting for ${countText(wait.missing.size, 'pin')}; keep the old copies. The peers go on; to check again, run the same command`,
     { details, exitCode: EXIT.timedOut },
@@ -115,6 +119,7 @@ class ListWait {
   /** Of the verified pins. See `findOldestCheck`. */
   oldestCheckMs = Infinity
   readonly #context: Context
+  readonly #notCopied: CopyFailure | undefined
   readonly #total: number
   /** The number of verified pins, by the number of their copies. */
   readonly #verified = new Map<number, number>()
@@ -122,10 +127,17 @@ class ListWait {
   #changedMs = performance.now()
   #notedMs = performance.now()
 
-  constructor(context: Context, pins: readonly { readonly cid: CID }[]) {
+  constructor(context: Context, pins: readonly { readonly cid: CID }[], notCopied: CopyFailure | undefined) {
     this.#context = context
+    this.#notCopied = notCopied
     for (const { cid } of pins) this.missing.set(cidText(cid), NOT_ASKED)
     this.#total = this.missing.size
+  }
+
+  /** Whether each missing pin was not copied because it does not fit. Then a wait is in vain. */
+  get lacksOnlyRoom(): boolean {
+    const withoutRoom = this.#notCopied?.withoutRoom
+    return [...this.missing].every(([cid, { copies }]) => copies === 0 && withoutRoom?.has(cid) === true)
   }
 
   async run(graceMs: number, options: Reading): Promise<void> {
@@ -140,6 +152,7 @@ class ListWait {
       const startMs = performance.now()
       await (listsAll ? this.#listAll(options) : this.#askInBatches(options))
       roundMs = performance.now() - startMs
+      if (this.lacksOnlyRoom) return
 
       const haveFailed = [...this.missing.values()].every(({ hasFailed }) => hasFailed)
       if (startMs - this.#changedMs >= (haveFailed ? graceMs : MOST_IDLE_MS)) return
@@ -231,7 +244,8 @@ class ListWait {
     const mayFitLater = info.allocations.length > 0 && lacking.some(({ errorCode }) => errorCode === 'ERR_NO_SPACE')
     const hasFailed = isRemoved || (!mayFitLater && lacking.every(({ error }) => error !== NO_ERROR))
 
-    const errors = new Set(lacking.map(withListAdvice))
+    const copyFailure = this.#notCopied?.reasons.get(key)
+    const errors = new Set(copyFailure === undefined ? lacking.map(withListAdvice) : [copyFailure])
     // Without any copy, all peers usually have the same problem.
     const problems = copies === 0 ? [...errors].filter(Boolean).sort() : problemsOf(info)
     const reason = isRemoved ? 'the pin was removed' : problems.join('; ') || 'the peers still fetch it'

@@ -1,5 +1,6 @@
 /** `pinset state import` with a real peer, and with the lists of a real Kubo. */
 import { CID } from 'multiformats/cid'
+import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
@@ -54,6 +55,122 @@ describe('state import on a real peer', { timeout: 120_000 }, () => {
     for (const list of lists) {
       expect(jsonLines(await send(list, ['--dry-run', '--json'])), list).toEqual([{ change: '+', cid, name }])
     }
+  })
+
+  describe.skipIf(!hasKubo)('with the other output of Kubo', () => {
+    const NAME = 'my \\ fotos,cid ü\u202F1'
+    let kubo: TestKubo
+    let photos: string
+    let root: string
+    beforeAll(async () => {
+      kubo = await TestKubo.start()
+      photos = join(await peer.writeFiles({ [`${NAME}/cat`]: 'cat', [`${NAME}/2024/dog`]: 'dog' }), NAME)
+      root = (await kubo.run('add', '-r', '-Q', photos)).trim()
+      await kubo.run('files', 'cp', `/ipfs/${root}`, '/photos')
+    }, 120_000)
+    afterAll(() => kubo[Symbol.asyncDispose]())
+
+    async function expectPins(list: string, pins: readonly object[]): Promise<void> {
+      const ran = await send(list, ['--dry-run', '--json'])
+      expect(ran.code, ran.stderr).toBe(0)
+      expect(jsonLines(ran), list).toEqual(
+        expect.arrayContaining(pins.map((pin) => ({ change: '+', name: '', ...pin }))),
+      )
+      expect(jsonLines(ran), list).toHaveLength(pins.length)
+    }
+
+    it('pins the folder of `ipfs add`, and not its files', async () => {
+      await expectPins(await kubo.run('add', '-r', photos), [{ cid: root, name: NAME }])
+    })
+
+    it('pins the folder of a call of `add` with reports of the progress', async () => {
+      const form = new FormData()
+      form.append('file', new Blob([], { type: 'application/x-directory' }), 'site')
+      form.append('file', new Blob(['page'.repeat(200_000)]), 'site%2Findex.html')
+      const list = await kubo.call('add?progress=true', form)
+      const { Hash: cid } = JSON.parse(list.trim().split('\n').at(-1) ?? '') as { Hash: string }
+
+      expect(list).toContain('"Bytes"')
+      await expectPins(list, [{ cid, name: 'site' }])
+    })
+
+    it('pins what `ipfs add --wrap-with-directory` has wrapped, and the wrapper', async () => {
+      const wrapper = (await kubo.run('add', '-r', '-w', '-Q', photos)).trim()
+      await expectPins(await kubo.run('add', '-r', '-w', photos), [{ cid: root, name: NAME }, { cid: wrapper }])
+    })
+
+    it('fails if the folder of added files is missing, and removes nothing', async () => {
+      const list = (await kubo.run('add', '-r', photos)).replace(/.*\n$/u, '')
+      for (const flags of [[], ['--replace', '--yes']]) {
+        expect(await send(list, flags)).toMatchObject({ code: 2, stderr: expect.stringContaining('were not pinned') })
+      }
+      expect(await find(folder)).toBeDefined()
+    })
+
+    it('pins each CID of `ipfs refs`', async () => {
+      const { Objects } = JSON.parse(await kubo.call(`ls?arg=${root}`)) as { Objects: { Links: { Hash: string }[] }[] }
+      const pins = Objects.flatMap(({ Links }) => Links.map(({ Hash }) => ({ cid: Hash })))
+
+      expect(pins).toHaveLength(2)
+      for (const encoding of ['text', 'json']) await expectPins(await kubo.run('refs', '--enc', encoding, root), pins)
+    })
+
+    it('pins the roots of `ipfs pin add` and `ipfs dag import`', async () => {
+      const response = await fetch(`${await kubo.url()}/api/v0/dag/export?arg=${root}`, { method: 'POST' })
+      const car = join(await peer.writeFiles({ car: await response.bytes() }), 'car')
+
+      await expectPins(await kubo.run('pin', 'add', root), [{ cid: root }])
+      for (const encoding of ['text', 'json']) {
+        await expectPins(await kubo.run('dag', 'import', '--enc', encoding, car), [{ cid: root }])
+      }
+    })
+
+    it('keeps the mode of `ipfs pin add`', async () => {
+      const cid = await kubo.add('only a block', 'pin=false')
+      await send(await kubo.run('pin', 'add', '--recursive=false', cid))
+      expect(await find(cid)).toMatchObject({ mode: 'direct' })
+    })
+
+    it.each([
+      'ls ROOT',
+      'ls --size=false ROOT',
+      'ls --enc=json ROOT',
+      'files ls -l /photos',
+      'files ls -l --enc=json /photos',
+      'files stat --enc=json /ipfs/ROOT',
+      'refs --edges ROOT',
+      'refs --edges --enc=json ROOT',
+      'pin add --enc=json ROOT',
+      'pin verify --verbose',
+      'dag stat ROOT',
+      'key list -l',
+      'pin rm ROOT',
+    ])('refuses each line of `ipfs %s`', async (command) => {
+      const list = await kubo.run(...command.replace('ROOT', root).split(' '))
+      const ran = await send(list)
+
+      expect(ran, list).toMatchObject({ code: 2, stderr: expect.stringContaining('recorded 0 pins, refused') })
+      expect(ran.stderr).not.toContain('left out')
+    })
+  })
+
+  it.each([[[]], [['--json']]])('pins the folder of `pinset add` with %j', async (flags) => {
+    const path = await peer.writeFiles({ 'notes/a': 'a', 'notes/sub/b': `${flags.length}` })
+    const list = await peer.must(['add', '--new-source', ...flags, join(path, 'notes')])
+
+    expect(list).toContain('notes/sub/b')
+    const ran = await send(list, ['--dry-run', '--json', '--owner', 'bob'])
+    expect(jsonLines(ran)).toMatchObject([{ change: '+', name: 'notes' }])
+  })
+
+  it('names the block that its source lacks, instead of the advice for a single pin', async () => {
+    await using source = await startPeer()
+    const cid = await cidText('lost at the source')
+    await source.must(['pin', 'add', '--private', cid])
+    const token = join(await peer.writeFiles({ token: source.tokens.reader }), 'token')
+
+    const { stdout } = await send('', [source.urls.api, '--token-file', token, '--wait', '--wait-timeout', '2s'])
+    expect(stdout).toMatch(/reason: Pinset at \S+ does not have the block/u)
   })
 
   it('keeps the pins of an incomplete page, without wrong origins, and removes nothing', async () => {

@@ -182,8 +182,8 @@ async function finishImport(context: Context, recorded: RecordedList, flags: Imp
 
   try {
     const notCopied = await source?.copy(pins)
-    if (wait) await waitForList(context, pins, { minRevision, timeoutMs: flags.waitTimeout })
-    else if (notCopied !== undefined) throw notCopied
+    if (wait) await waitForList(context, pins, { minRevision, timeoutMs: flags.waitTimeout, notCopied })
+    else if (notCopied !== undefined) throw notCopied.error
   } catch (error) {
     if (incomplete) context.note(incomplete.message)
     throw error

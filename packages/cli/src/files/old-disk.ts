@@ -41,7 +41,7 @@ export async function importBlocks(context: Context, from: string): Promise<void
   if (failure === undefined) context.note(`the cluster has the content of its ${countText(pins.length, 'pin')}`)
 
   await noteDifferences(context, disk, pins)
-  if (failure !== undefined) throw failure
+  if (failure !== undefined) throw failure.error
 }
 
 async function openDirectory({ io, signal }: Context, directory: string): Promise<OldDisk> {

@@ -15,7 +15,7 @@ import {
 } from '@pinset/sources'
 import { randomUUID } from 'node:crypto'
 
-import { refusal } from '../command-error.ts'
+import { type CommandError, refusal } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { someOf } from '../options/names.ts'
 import { tokenFrom } from '../options/secrets.ts'
@@ -24,13 +24,22 @@ import { tokenFrom } from '../options/secrets.ts'
 const STAYS_HERE = { replicationFactorMin: ALL_PEERS, replicationFactorMax: ALL_PEERS }
 const MAKE_ROOM = 'the peers have too little room. Add machines with `pinset invite`, and run the command again'
 
+/** Why some content was not copied. */
+export interface CopyFailure {
+  readonly error: CommandError
+  /** By the text of each CID. */
+  readonly reasons: ReadonlyMap<string, string>
+  /** The keys of `reasons` that do not fit. */
+  readonly withoutRoom: ReadonlySet<string>
+}
+
 export interface RemoteSource extends Source {
   /**
    * Copies the content of recorded pins.
    *
-   * @returns an error if the source lacks some of it.
+   * @returns undefined if all content was copied.
    */
-  copy(pins: readonly PinToCopy[]): Promise<Error | undefined>
+  copy(pins: readonly PinToCopy[]): Promise<CopyFailure | undefined>
 }
 
 /**
@@ -50,13 +59,13 @@ export async function openRemoteSource(context: Context, url: string, tokenFile?
   return { ...source, copy: (pins) => copyPins(context, source, pins, advice) }
 }
 
-/** @returns an error with this advice, if the source lacks some of the content. */
+/** @param advice - for content that the source lacks. */
 export async function copyPins(
   context: Context,
   source: ContentSource,
   pins: readonly PinToCopy[],
   advice: string,
-): Promise<Error | undefined> {
+): Promise<CopyFailure | undefined> {
   const { client, progress } = context
   // These CAR files have no roots, and their pins are recorded already.
   const uploadId = randomUUID()
@@ -71,7 +80,11 @@ export async function copyPins(
     storage: async () => (await client.id().catch(() => undefined))?.storage ?? undefined,
   }
 
-  const { bytes, failures, lacksSpace } = await copyContent(source, pins, destination, (done) =>
+  const {
+    bytes,
+    failures,
+    withoutRoom = new Set<string>(),
+  } = await copyContent(source, pins, destination, (done) =>
     progress.show(`copied ${bytesText(done.bytes)}, and ${numberText(done.pins)} of ${countText(pins.length, 'pin')}`),
   ).catch((error: unknown) => {
     context.note('the content is not complete; to continue, run the same command again')
@@ -81,7 +94,8 @@ export async function copyPins(
   progress.remove()
   if (bytes > 0) context.note(`copied ${bytesText(bytes)}`)
   for (const line of someOf([...failures].map(([cid, reason]) => `${cid}: ${reason}`))) context.note(line)
-  return failures.size === 0
-    ? undefined
-    : refusal(`cannot copy ${countText(failures.size, 'pin')}; ${lacksSpace ? MAKE_ROOM : advice}`)
+  if (failures.size === 0) return undefined
+
+  const error = refusal(`cannot copy ${countText(failures.size, 'pin')}; ${withoutRoom.size > 0 ? MAKE_ROOM : advice}`)
+  return { error, reasons: failures, withoutRoom }
 }

@@ -20,7 +20,6 @@ import {
   type HasOptions,
   type IpfsStorage,
   MAX_CIDS_ASKED,
-  messageOf,
   NoSpaceError,
   type Pin,
   type PinOptions,
@@ -176,8 +175,7 @@ async function copyFitting(copy: Copy, pins: readonly PinToCopy[]): Promise<read
     } else if (((await destination.find(pin.cid))?.replicationFactorMin ?? 0) > 0) {
       tooLarge.push(pin)
     } else {
-      progress.failures.set(pin.cid.toString(), refusal.message)
-      progress.lacksSpace = true
+      noteNoRoom(progress, pin.cid, refusal)
     }
   }
   return tooLarge
@@ -228,8 +226,14 @@ async function passOn(copy: Copy, root: CID, shards: readonly CID[]): Promise<vo
   }
 
   await destination.retry([root], { dryRun: false })
-  if (failure !== undefined) progress.failures.set(root.toString(), messageOf(failure))
-  if (failure instanceof NoSpaceError) progress.lacksSpace = true
+  if (failure instanceof NoSpaceError) noteNoRoom(progress, root, failure)
+  else if (failure !== undefined) progress.failures.set(root.toString(), failure)
+}
+
+function noteNoRoom(progress: CopyProgress, cid: CID, { message }: Error): void {
+  progress.failures.set(cid.toString(), message)
+  progress.withoutRoom ??= new Set()
+  progress.withoutRoom.add(cid.toString())
 }
 
 /**

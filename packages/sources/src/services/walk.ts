@@ -30,8 +30,8 @@ export interface CopyProgress {
   bytes: number
   /** For each pin that does not fit, or that the source has not sent: the reason, by the text of its CID. */
   readonly failures: Map<string, string>
-  /** Some content was refused for lack of space. */
-  lacksSpace?: boolean
+  /** The keys of `failures` whose content was refused for lack of space. */
+  withoutRoom?: Set<string>
 }
 
 /** Where a walk puts its blocks. */
