@@ -4,6 +4,7 @@ import { backoffMs } from '@pinset/model'
 import { type RateLimit, waitBriefly } from '@pinset/resources'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { existsSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -85,6 +86,16 @@ export class IpfsNodeProcess implements Startable {
     const timer = setTimeout(() => this.#child?.kill('SIGKILL'), STOP_MS)
     await this.#running
     clearTimeout(timer)
+  }
+
+  /** Restarts a node whose socket was deleted, for example by a cleaner of temporary files. */
+  onMissingSocket(): void {
+    // The node may have opened its socket since the failed connection.
+    if (!this.isListening || this.#stopped.signal.aborted || existsSync(this.#settings.api)) return
+
+    this.#logger.warn('The socket of the IPFS node was deleted; the node restarts', { path: this.#settings.api })
+    this.#listenerPid = undefined
+    this.#child?.stdin?.end()
   }
 
   async #keepRunning(onStart: () => void): Promise<void> {

@@ -12,7 +12,7 @@ import { fileURLToPath } from 'node:url'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { packFiles } from '../../../test/support/pack-files.ts'
-import { socketIn } from '../../../test/support/tools.ts'
+import { isWindows, socketIn } from '../../../test/support/tools.ts'
 import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
 import { IpfsNodeProcess } from '../src/index.ts'
 import { TestNode, TestNodes, until } from './test-nodes.ts'
@@ -43,6 +43,19 @@ describe('the IPFS node process', () => {
 
     expect((await stat(socketPath)).mode & 0o777).toBe(0o600)
     expect(await new TestNode(directory).id()).toMatch(/^12D3/u)
+  })
+
+  it.skipIf(isWindows)('restarts if its socket is deleted, also with its folder', async () => {
+    const [directory, temporary] = [await nodes.directory(), await nodes.directory()]
+    const api = socketIn(temporary)
+    const node = new IpfsNodeProcess({ logger: silentLogger }, { directory, listen: [], api })
+    processes.push(node)
+    await node.start()
+    await rm(temporary, { recursive: true })
+
+    const connector = new BuiltInConnector({ api, node, clusterId: () => null })
+    onTestFinished(() => connector.stop())
+    await expect.poll(async () => (await connector.id()).id, { timeout: 20_000 }).toMatch(/^12D3/u)
   })
 
   it('asks the upload limit of its parent for the blocks that it sends to an outsider', async () => {

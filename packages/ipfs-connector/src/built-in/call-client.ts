@@ -18,7 +18,14 @@ export interface CallClientInit {
   /** The path of the node's socket. */
   readonly api: string
   /** The process of the node, if this process has started it. */
-  readonly node?: { readonly startError: string | undefined; readonly isListening: boolean } | undefined
+  readonly node?: NodeProcess | undefined
+}
+
+interface NodeProcess {
+  readonly startError: string | undefined
+  readonly isListening: boolean
+  /** A connection has found no socket at the path. */
+  onMissingSocket?(): void
 }
 
 export interface CallOptions extends CollectGarbageOptions {
@@ -212,6 +219,9 @@ export class CallClient {
     socket.closed.addEventListener('abort', () => {
       this.#sockets.delete(socket)
       this.#idle.delete(socket)
+
+      const reason: unknown = socket.closed.reason
+      if (isConnectionError(reason) && reason.code === 'ENOENT') this.#init.node?.onMissingSocket?.()
     })
     return socket
   }

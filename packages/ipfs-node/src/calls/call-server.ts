@@ -12,8 +12,9 @@ import {
 import { withReadBuffer } from '@pinset/libp2p'
 import type { CID } from 'multiformats/cid'
 import { once } from 'node:events'
-import { chmod, rm } from 'node:fs/promises'
+import { chmod, mkdir, rm } from 'node:fs/promises'
 import { createServer } from 'node:net'
+import { dirname } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { raceSignal } from 'race-signal'
 
@@ -67,8 +68,12 @@ export async function listenForCalls({ path, handlers, onDisconnect, logger }: C
     })
   })
 
-  // A killed process may have left the socket. No other process uses it, because this process has the lock.
-  if (isFile(path)) await rm(path, { force: true })
+  if (isFile(path)) {
+    // A killed process may have left the socket. No other process uses it, because this process has the lock.
+    await rm(path, { force: true })
+    // A cleaner may have deleted a temporary folder.
+    await mkdir(dirname(path), { recursive: true, mode: 0o700 })
+  }
   const umask = process.umask(0o177)
   server.listen(path)
   process.umask(umask)
