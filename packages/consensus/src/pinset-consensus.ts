@@ -15,6 +15,7 @@ import {
   type PinDefaults,
   type PinLog,
   type PinManyOptions,
+  type PinManyOutcome,
   type PinOutcome,
   type PinRequest,
   type PinRequestId,
@@ -24,6 +25,7 @@ import {
   type QuotaChange,
   type ReadOptions,
   RefusedError,
+  type RefusedOutcome,
   type RewriteOptions,
   type UnappliedEntries,
   type UnpinOutcome,
@@ -144,7 +146,10 @@ export class PinsetConsensus
     return await this.logPin(request, { actor, ifModifiedIndex, shards, signal })
   }
 
-  async logUnpins(...[removed, options = {}]: Parameters<Consensus['logUnpins']>): ReturnType<PinLog['logPins']> {
+  async logUnpins(
+    removed: readonly (CID | PinRequestId)[],
+    options: PinManyOptions & Pick<UnpinWriteOptions, 'owner'> = {},
+  ): Promise<Committed<PinManyOutcome | RefusedOutcome>> {
     return await this.#write({ kind: 'unpin-many', removals: removed.map((each) => toRemoval(each, options)) }, options)
   }
 
