@@ -126,6 +126,13 @@ describe.skipIf(!hasKubo)('names', () => {
     await expectLikeKubo(`/ipns/${(await createNameKey()).name}`, /^ERR_NOT_FOUND: no record/u)
   })
 
+  it('names the settings of its own kind of node for a missing record', async () => {
+    const path = `/ipns/${(await createNameKey()).name}`
+
+    await expect(withKubo.resolveName(path)).rejects.toThrow(/check Kubo's settings Routing and Bootstrap$/u)
+    await expect(withServer.resolveName(path)).rejects.toThrow(/check the settings ipfs.routing and ipfs.dht$/u)
+  })
+
   it.each([
     ['the larger bytes', '2200-01-01T00:00:00Z', 'b'],
     ['an expiry that is one nanosecond later', '2200-01-01T00:00:00.000000001Z', 'a'],

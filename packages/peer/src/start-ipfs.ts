@@ -7,7 +7,7 @@ import type { Owned } from '@pinset/replica/internal'
 import type { RateLimit } from '@pinset/resources'
 import { randomUUID } from 'node:crypto'
 import { mkdtempSync } from 'node:fs'
-import { rm } from 'node:fs/promises'
+import { readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 
@@ -22,6 +22,8 @@ export interface BuiltInNode extends Startable {
   readonly startError: string | undefined
   /** Whether the socket belongs to the node now. */
   readonly isListening: boolean
+  /** A connection has found no socket at the path. */
+  onMissingSocket?(): void
 }
 
 export type CreateIpfsNode = (
@@ -52,7 +54,10 @@ export async function startIpfsNode(
   const { directory, config, logger, uploadLimit, createIpfsNode } = options
   const { api: ownNode, listen, routing, dht, announcePins, deleteRemovedAfter, storageMax } = config.ipfs
   const maxBytes = storageMax === undefined ? undefined : parseBytes(storageMax)
-  if (ownNode !== undefined) return { api: ownNode, maxBytes }
+  if (ownNode !== undefined) {
+    await warnOfUnusedPacks(directory, logger)
+    return { api: ownNode, maxBytes }
+  }
 
   const api = chooseSocket(directory.ipfs, owned)
   const node = createIpfsNode(
@@ -77,6 +82,19 @@ export async function startIpfsNode(
   owned.push(() => node.stop())
   await node.start()
   return { api, maxBytes, node }
+}
+
+/** After a change to a Kubo, the packs of the built-in node may have the only copy of some pins. */
+async function warnOfUnusedPacks(directory: DataDirectory, logger: Logger): Promise<void> {
+  const blocks = join(directory.ipfs, 'blocks')
+  const names = await readdir(blocks).catch(() => [])
+  if (!names.some((name) => name.endsWith('.car'))) return
+
+  logger.warn(
+    'This peer uses a Kubo, but still has the content of its built-in IPFS node. Copy it with `pinset state import-blocks PATH`, ' +
+      'and delete this folder after `pinset verify --content` has succeeded',
+    { path: blocks },
+  )
 }
 
 /** Where the node in this directory listens for the calls of its peer. */

@@ -46,6 +46,11 @@ describe('NameResolver', () => {
     await expect(resolved).rejects.toMatchObject({ code: 'ERR_SOURCE' })
   })
 
+  it('names no setting if only the gateways may be asked', async () => {
+    const options = { origins: [await serve()], allowsPrivate: true, onlyOrigins: true }
+    await expect(new NameResolver({}).resolve(path, options)).rejects.toThrow(/its gateways are running$/u)
+  })
+
   it('says that routing is off', async () => {
     await expect(new NameResolver({}).resolve(path)).rejects.toThrow(/^nobody can be asked .*routing is off/u)
   })

@@ -41,7 +41,7 @@ export interface StatusContext {
 
 const DAMAGE_TEXTS = {
   damaged: 'some blocks of the copy are damaged or lost; this peer gets them from other peers. Check its disk',
-  missing: 'the copy is missing on the IPFS node; this peer fetches it again. Check its disk',
+  missing: 'the copy is missing on the IPFS node; this peer fetches it again. Check its disk, unless the node is new',
 }
 
 export function describePin(facts: Facts, context: StatusContext): PinInfoResponse {

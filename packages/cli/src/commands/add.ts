@@ -317,7 +317,7 @@ async function noteVersion(
   root: AddedRoot,
   flags: AddFlags,
   before: readonly ListedRequest[],
-  { symlinks }: Uploaded,
+  { symlinks, files }: Uploaded,
 ): Promise<void> {
   const all = await context.names.requests({ cid: root.cid })
   const request = all.find(({ id }) => id === root.requestId)
@@ -348,6 +348,12 @@ async function noteVersion(
   if (parts.length > 0) context.note(parts.join('; '))
   noteStronger(context, flags, request, all)
   if (isPublic(request)) symlinks?.all.warnOfGateway(context)
+
+  const previous = before.find((each) => each.name === name)
+  const keepsDates = flags.format !== 'car' && flags.preserve !== false
+  if (previous !== undefined && keepsDates && files > 1 && context.io.stderr.isTTY === true) {
+    await (await import('../add/new-dates.ts')).noteNewDates(context, previous.cid, root.cid)
+  }
 }
 
 function failIfIncomplete({ unreadable, changed }: Counts): void {

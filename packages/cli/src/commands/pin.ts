@@ -18,7 +18,14 @@ import {
 } from '../options/arguments.ts'
 import { explainingConflict, IF_NEWEST_OPTION, ifNewestOf } from '../options/if-newest.ts'
 import { commandText, versionText } from '../output/format.ts'
-import { noteDomains, noteNewExpiry, notePrivate, noteStronger, noteVainAllocations } from '../views/pin-notes.ts'
+import {
+  noteDomains,
+  noteLostMetadata,
+  noteNewExpiry,
+  notePrivate,
+  noteStronger,
+  noteVainAllocations,
+} from '../views/pin-notes.ts'
 import { checkPrivate } from '../views/still-public.ts'
 import { LIST_PINS } from './list.ts'
 import { SET_PIN } from './pin-set.ts'
@@ -96,7 +103,7 @@ async function addPin(context: Context, what: string, flags: AddPinFlags): Promi
 
   // Only the peer knows the CID of a path.
   const filters = typeof found === 'string' ? { name: flags.name ?? UNNAMED } : { cid: found }
-  const before = flags.expireIn === undefined ? [] : await names.requests(filters)
+  const before = flags.expireIn === undefined && typeof found === 'string' ? [] : await names.requests(filters)
 
   const { owner } = context.options
   const { pin, revision, requestId } = await client.pin(
@@ -108,9 +115,10 @@ async function addPin(context: Context, what: string, flags: AddPinFlags): Promi
   const after = await names.requests({ cid: pin.cid, minRevision: revision })
   const request = after.find(({ id }) => id === requestId)
   noteVainAllocations(context, flags, pin)
-  notePrivate(context, flags, pin)
+  await notePrivate(context, flags, pin)
   if (request !== undefined) {
     noteNewExpiry(context, before, request)
+    noteLostMetadata(context, before, request)
     noteStronger(context, flags, request, after)
   }
 
@@ -152,7 +160,7 @@ async function updatePin(context: Context, oldText: string, what: string, flags:
     client.pin(found, options, { ifModifiedIndex: flags.ifModifiedIndex }),
   )
 
-  notePrivate(context, flags, pin)
+  await notePrivate(context, flags, pin)
   await checkPrivate(context, flags, [{ cid: pin.cid, label: name || pin.cid.toString() }])
   await waitAndPrint(context, flags, { pin, revision, target: 'pinned' })
   if (context.json || old === undefined || pin.cid.equals(pinUpdate)) return

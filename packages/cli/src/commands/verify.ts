@@ -100,7 +100,7 @@ function willBeChecked(peer: PinInfo, { shards }: Status): boolean {
 
 function findFailure(peers: readonly PeerVerification[]): string | undefined {
   if (peers.some(({ lost }) => lost.length > 0)) {
-    return 'some content is damaged or lost, and no other peer has it; add the same files again with `pinset add`. `pinset status --filter error` lists the pins'
+    return 'some content is damaged or lost, and no other peer has it; add the same files again with `pinset add`, or copy them from an old disk or IPFS node with `pinset state import-blocks`. `pinset status --filter error` lists the pins'
   }
   if (peers.some(({ missing }) => missing > 0)) {
     return 'some peers have lost pins, and fetch them again; `pinset status` shows the progress'

@@ -129,6 +129,7 @@ export class PinNames {
       if (versions.length > 1 && !hasNumber) this.#context.note(`the newest of ${versions.length} versions is ${which}`)
       else if (request.owner !== owner) this.#context.note(`this is ${which}`)
       if (request.isPartial) this.#context.note(partialText(request, versions))
+      await this.#noteHiddenPath(found)
     }
     return { ...found, name: posix.basename(path || (request?.name ?? cid.toString())) }
   }
@@ -138,7 +139,10 @@ export class PinNames {
     const given = attempt(() => parseContent(text))
     if (given !== undefined) return given
 
-    const { cid, path } = await this.find(text, { hint: `${LIST_HINT}, and \`pinset add\` adds files and folders` })
+    const found = await this.find(text, { hint: `${LIST_HINT}, and \`pinset add\` adds files and folders` })
+    await this.#noteHiddenPath(found)
+
+    const { cid, path } = found
     return path === '' ? cid : `/ipfs/${cid.toString()}/${path}`
   }
 
@@ -159,6 +163,20 @@ export class PinNames {
     const other = otherVersionOf(cid)
     if (other === undefined || (await this.requests({ cid: other })).length === 0) return undefined
     return (await this.requests({ cid })).length > 0 ? undefined : `the same content is pinned as ${other.toString()}`
+  }
+
+  /** The name `photos/notes.txt` comes before this path in the name `photos`. Says so if both names exist. */
+  async #noteHiddenPath({ request, path }: FoundPin): Promise<void> {
+    if (request === undefined) return
+
+    const { name, owner } = request
+    for (let end = name.lastIndexOf('/'); end > 0; end = name.lastIndexOf('/', end - 1)) {
+      const [outer] = await this.requests({ name: name.slice(0, end), owner, limit: 1 })
+      if (outer === undefined) continue
+
+      const inner = posix.join(outer.cid.toString(), name.slice(end), path)
+      return this.#context.note(`${name} is a name of its own; for this path in ${outer.name}, write ${quoted(inner)}`)
+    }
   }
 
   async #findBeginning(text: string): Promise<CID | undefined> {

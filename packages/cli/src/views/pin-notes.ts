@@ -6,7 +6,7 @@ import { awaitsProvenance, ROUTING_IS_OFF, visibilityOf } from '@pinset/model'
 import type { Context } from '../context.ts'
 import type { PinFlags } from '../options/arguments.ts'
 import { someOf } from '../options/names.ts'
-import { commandText, dateText, replicationText, requestText, versionText } from '../output/format.ts'
+import { commandText, dateText, quoted, replicationText, requestText, versionText } from '../output/format.ts'
 
 /** A CID may have the requests of thousands of owners. */
 const MOST_NOTES = 3
@@ -23,7 +23,7 @@ export function noteVainAllocations(context: Context, flags: PinFlags, pin: Pin 
 }
 
 /** Says that a pin by CID has not got the visibility that its user may expect. */
-export function notePrivate(context: Context, flags: PinFlags, pin: Pin): void {
+export async function notePrivate(context: Context, flags: PinFlags, pin: Pin): Promise<void> {
   if (flags.public === true && awaitsProvenance(pin)) {
     context.note(
       'a peer that does not respond may have this content, so it becomes public only if it arrives from outside; to publish it without a check, add --allow-secrets',
@@ -31,13 +31,21 @@ export function notePrivate(context: Context, flags: PinFlags, pin: Pin): void {
   }
   if (pin.visibility !== 'private') return
 
-  if (pin.origins.length > 0 && pin.bytes === undefined) {
-    context.note(
-      'the built-in IPFS node asks no origin for a private pin; if the content is public elsewhere, --public --allow-secrets fetches and publishes it',
-    )
+  const unasked = pin.origins.length > 0 && pin.bytes === undefined ? await unaskedText(context, pin) : undefined
+  if (unasked !== undefined) {
+    context.note(`${unasked}; if the content is public elsewhere, --public --allow-secrets fetches and publishes it`)
   } else if (flags.private !== true && context.isTerminal) {
     context.note('this content may be private, so the pin is private')
   }
+}
+
+/** Undefined if an origin of this private pin is asked. A Kubo asks the origins that are IPFS nodes. */
+async function unaskedText({ client }: Context, { origins }: Pin): Promise<string | undefined> {
+  // The pin is recorded, so a failure of this question must not fail the command.
+  const peer = await client.id().catch(() => undefined)
+  if (peer?.ipfs?.servesEverybody !== true) return 'the built-in IPFS node asks no origin for a private pin'
+
+  return origins.some((origin) => origin.includes('/p2p/')) ? undefined : 'no peer asks a gateway for a private pin'
 }
 
 /** Says why a pin without a visibility is not public, although it has a copy. */
@@ -68,6 +76,25 @@ export function noteNewExpiry(context: Context, before: readonly ListedRequest[]
   const undo = commandText('pin set --expire-in never', context.options.owner, versionText(request))
   context.note(
     `${versionText(request)} was permanent, and now expires at ${dateText(request.expireAtMs)} UTC; to keep it: ${undo}`,
+  )
+}
+
+/**
+ * A pin has only the metadata of its command, as in IPFS Cluster. Warns if its name had others for this CID.
+ *
+ * @param before - some requests from before the command.
+ */
+export function noteLostMetadata(context: Context, before: readonly ListedRequest[], request: ListedRequest): void {
+  const ofName = before.filter(
+    ({ cid, owner, name }) => cid.equals(request.cid) && owner === request.owner && name === request.name,
+  )
+  const newest = ofName.toSorted((a, b) => a.createdMs - b.createdMs).at(-1)
+  const lost = Object.entries(newest?.metadata ?? {}).filter(([key]) => !Object.hasOwn(request.metadata, key))
+  if (lost.length === 0) return
+
+  const flags = lost.map(([key, value]) => `--metadata ${quoted(`${key}=${value}`)}`).join(' ')
+  context.note(
+    `${versionText(request)} lacks the metadata that this CID had; to keep it, repeat the command with ${flags}`,
   )
 }
 

@@ -7,7 +7,9 @@ import type { GlobalPinInfo, PeerId, PinInfo } from '@pinset/interface'
 import { CHECK_THE_CID, FETCHING_STATUSES, nameOf, ROUTING_IS_OFF } from '@pinset/model'
 import { OVER_QUOTA } from '@pinset/tracker'
 
-const ADD_AGAIN = 'add the same files again with `pinset add`'
+/** The old node is also that of a peer which has changed between the built-in node and a Kubo. */
+const ADD_AGAIN =
+  'add the same files again with `pinset add`, or copy them from an old disk or IPFS node with `pinset state import-blocks`'
 
 /** Advice that a client may replace has a code; see `PinInfo.diagnosis`. */
 type Advice = string | { readonly code: 'unknown-content' | 'routing-off'; readonly text: string }

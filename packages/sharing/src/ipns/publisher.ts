@@ -235,7 +235,7 @@ export class Publisher implements Startable {
       logger.warn('Another node has published with the key of an IPNS name; remove the key there', { ipnsName: name })
       await this.sign(name, { signal }, found.sequence)
     } else if (ageMs(signed) > CACHED_MS) {
-      throw new RefusedError('the network keeps an older record; check the settings ipfs.routing and ipfs.dht')
+      throw new RefusedError('the network keeps an older record; check the routing of the IPFS node of the leader')
     }
     return false
   }

@@ -24,21 +24,30 @@ export interface NameResolverInit {
    * @default those of the system
    */
   readonly dns?: readonly string[] | undefined
+  /**
+   * Names the settings that choose the sources, for the advice in errors.
+   *
+   * @default those of the built-in IPFS node
+   */
+  readonly settingsText?: string
 }
 
 /** As in Kubo. */
 const MAX_NAMES = 32
 const PUT_MS = 60_000
+const BUILT_IN_SETTINGS = 'the settings ipfs.routing and ipfs.dht'
 
 export class NameResolver {
   readonly #sources: readonly RecordStore[]
   readonly #dns: readonly string[]
+  readonly #settingsText: string
   readonly #stopped = new AbortController()
 
   /** @param node - the IPFS node of this peer, if it can find records. */
-  constructor({ routing = [], dns = [] }: NameResolverInit, node?: RecordStore) {
+  constructor({ routing = [], dns = [], settingsText = BUILT_IN_SETTINGS }: NameResolverInit, node?: RecordStore) {
     this.#sources = [...routing.map(createRoutingSource), ...(node ? [node] : [])]
     this.#dns = dns
+    this.#settingsText = settingsText
   }
 
   /** Running and later calls reject with this reason. */
@@ -57,15 +66,17 @@ export class NameResolver {
 
     const signal = this.#joinSignal(options)
     const failures = await putRecord(record, this.#sources, signal)
-    const found = await findRecord(record.name, this.#sources, signal).catch(() => signal.throwIfAborted())
+    const advice = `check ${this.#settingsText}`
+    const found = await findRecord(record.name, this.#sources, advice, signal).catch(() => signal.throwIfAborted())
 
     // Servers also refuse a record because they have a newer one.
     const isAccepted = failures.length < this.#sources.length
     if (found && (isAccepted || found.sequence >= record.sequence)) return found
 
     const details = failures.toSorted().join('; ') || 'it cannot be read back'
+    const canBeOff = this.#settingsText === BUILT_IN_SETTINGS
     throw new SourceError(
-      `only your own gateways have the record (${details}); check the settings ipfs.routing and ipfs.dht, or turn them off`,
+      `only your own gateways have the record (${details}); ${advice}${canBeOff ? ', or turn them off' : ''}`,
     )
   }
 
@@ -83,12 +94,16 @@ export class NameResolver {
 
     const signal = this.#joinSignal(options)
     const sources = this.#chooseSources(options)
+    const advice =
+      options.onlyOrigins === true
+        ? 'check the name, and that its gateways are running'
+        : `use a gateway that has the record, as in https://HOST/ipns/NAME, or check ${this.#settingsText}`
     const records: NameRecord[] = []
     const findValue = async (root: string): Promise<ContentAddress | undefined> => {
       const name = parseKey(root)
       if (name === undefined) return await findDnsLink(root, this.#dns, signal)
 
-      const { value, sequence, expiresMs, bytes } = await findRecord(name, sources, signal)
+      const { value, sequence, expiresMs, bytes } = await findRecord(name, sources, advice, signal)
       records.push({ name, sequence, expiresMs, bytes })
       return parseRecordValue(value)
     }

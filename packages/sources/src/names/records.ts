@@ -41,8 +41,6 @@ const FAULTS: Readonly<Record<string, string>> = {
   InvalidEmbeddedPublicKeyError: 'a wrongly signed record',
   InvalidValueError: 'a record with an empty or invalid value',
 }
-const OTHER_SOURCES =
-  'use a gateway that has the record, as in https://HOST/ipns/NAME, or check the settings ipfs.routing and ipfs.dht'
 
 /** Returns the key under which the DHT stores the record of a name such as `k51…`. */
 export function nameToRoutingKey(name: string): Uint8Array {
@@ -52,12 +50,14 @@ export function nameToRoutingKey(name: string): Uint8Array {
 /**
  * Asks all sources side by side, and returns the newest valid record. An error tells what each source has said.
  *
+ * @param advice - what to do if no source has a record.
  * @throws {NotFoundError} when the sources that respond have no record.
  * @throws {SourceError} when there are only invalid records, or no source responds.
  */
 export async function findRecord(
   name: string,
   sources: readonly RecordSource[],
+  advice: string,
   wanted: AbortSignal,
 ): Promise<VerifiedRecord> {
   const limit = AbortSignal.timeout(TIMEOUT_MS)
@@ -89,18 +89,18 @@ export async function findRecord(
   wanted.throwIfAborted()
 
   const best = valid.toSorted(compareRecords).at(-1)
-  if (best === undefined) throw reasonsToError(name, reasons)
+  if (best === undefined) throw reasonsToError(name, reasons, advice)
   return best
 }
 
-function reasonsToError(name: string, { invalid, missing, failed }: Reasons): Error {
+function reasonsToError(name: string, { invalid, missing, failed }: Reasons, advice: string): Error {
   const details = [...new Set([...invalid, ...missing, ...failed])].toSorted().join('; ') || 'routing is off'
 
   if (invalid.length > 0) {
     return new SourceError(`${name} has no valid record (${details}); its owner must publish it again`)
   }
-  if (missing.length > 0) return new NotFoundError(`no record of ${name} was found (${details}); ${OTHER_SOURCES}`)
-  return new SourceError(`nobody can be asked for the record of ${name} (${details}); ${OTHER_SOURCES}`)
+  if (missing.length > 0) return new NotFoundError(`no record of ${name} was found (${details}); ${advice}`)
+  return new SourceError(`nobody can be asked for the record of ${name} (${details}); ${advice}`)
 }
 
 async function verify(name: string, bytes: Uint8Array): Promise<VerifiedRecord> {

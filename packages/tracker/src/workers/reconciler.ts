@@ -304,7 +304,7 @@ export class Reconciler {
 
     if (lost > 0) {
       logger.warn(
-        `The IPFS node has lost its copy of ${countText(lost, 'pin')}; check its disk. \`pinset status\` shows whether the content comes back`,
+        `The IPFS node has lost its copy of ${countText(lost, 'pin')}; check its disk, unless the node is new. \`pinset status\` shows whether the content comes back`,
       )
     }
   }

@@ -1,0 +1,37 @@
+import { waitBriefly } from '@pinset/resources'
+/** A small file has its date in its only block. So a release with new dates shares nothing with the previous one. */
+import { diffTrees } from '@pinset/unixfs'
+import type { CID } from 'multiformats/cid'
+
+import type { Context } from '../context.ts'
+import { runningSource } from '../files/content-source.ts'
+
+/** The comparison is only for a hint, so it looks at a sample. */
+const SAMPLE_FILES = 32
+const SAMPLE_MS = 5000
+
+/** Names `--no-preserve` if most of the first changed files have the same content in both versions. Never fails. */
+export async function noteNewDates(context: Context, before: CID, after: CID): Promise<void> {
+  using source = runningSource(context.client, SAMPLE_MS)
+  const toTree = (cid: CID): Parameters<typeof diffTrees>[0] => ({ cid, getBlock: source.reader(cid) })
+
+  let files = 0
+  let redated = 0
+  const compare = async (): Promise<void> => {
+    for await (const { kind } of diffTrees(toTree(before), toTree(after))) {
+      if (kind === 'attributes') redated += 1
+      files += 1
+      if (files === SAMPLE_FILES) return
+    }
+  }
+  await waitBriefly(
+    compare().catch(() => {}),
+    SAMPLE_MS,
+  )
+
+  if (redated > SAMPLE_FILES / 2) {
+    context.note(
+      'many files have only another date or other permissions, so small files are stored again; with --no-preserve, later versions share them',
+    )
+  }
+}
