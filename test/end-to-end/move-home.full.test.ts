@@ -59,7 +59,7 @@ describe.skipIf(!hasKubo)('moving pins home', () => {
     }
 
     for (const block of ['README.md', 'docs/guide/move-home.md'].flatMap(blocksOf)) {
-      if (!block.note.endsWith('/move-home.test.ts')) continue
+      if (!block.note.endsWith('/move-home.full.test.ts')) continue
       const text = Object.entries(real).reduce(
         (typed, [example, value]) => typed.replaceAll(example, value),
         block.text,
