@@ -103,7 +103,9 @@ async function addPin(context: Context, what: string, flags: AddPinFlags): Promi
 
   // Only the peer knows the CID of a path.
   const filters = typeof found === 'string' ? { name: flags.name ?? UNNAMED } : { cid: found }
-  const before = flags.expireIn === undefined && typeof found === 'string' ? [] : await names.requests(filters)
+  const mayOverwrite = flags.expireIn !== undefined || flags.name !== undefined
+  // This read serves only the notes. If the peer has a problem, the write reports it.
+  const before = mayOverwrite ? await names.requests(filters).catch(() => []) : []
 
   const { owner } = context.options
   const { pin, revision, requestId } = await client.pin(
