@@ -1,5 +1,6 @@
-import { waitBriefly } from '@pinset/resources'
 /** A small file has its date in its only block. So a release with new dates shares nothing with the previous one. */
+
+import { waitBriefly } from '@pinset/resources'
 import { diffTrees } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 
