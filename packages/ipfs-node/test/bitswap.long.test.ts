@@ -133,3 +133,16 @@ it.skipIf(!hasKubo)('exchanges content with a Kubo in both directions', async ()
   expect((await node.cat(cids[0])).equals(one)).toBe(true)
   expect((await kubo.cat(cids[1])).equals(two)).toBe(true)
 })
+
+it.skipIf(!hasKubo)('answers a Kubo that asks for the same blocks by their CIDv0 and their CIDv1', async () => {
+  await using daemon = await TestKubo.start()
+  const kubo = new KuboNode(await daemon.url())
+  const node = await nodes.start()
+  const files = await Promise.all(Array.from({ length: 12 }, (_, index) => node.add(`file ${index}`, 'cid-version=0')))
+  await node.connect(kubo)
+
+  const content = JSON.stringify(files.flatMap((file) => [{ '/': file }, { '/': CID.parse(file).toV1().toString() }]))
+  const { Cid } = await kubo.one<{ Cid: { '/': string } }>('dag/put', { files: [{ path: 'list', content }] })
+  // Kubo repeats an unanswered request only after 30 s.
+  expect(await kubo.one(`pin/add?arg=${Cid['/']}&timeout=15s`)).toEqual({ Pins: [Cid['/']] })
+})

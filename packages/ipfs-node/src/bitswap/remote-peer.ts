@@ -5,6 +5,7 @@
  *   responses wait to be sent. So a slow peer needs little memory.
  * - Messages use the newest connection. After a change of address, older connections are dead but still open.
  * - If a requested block is missing, it is sent when it arrives. At most `MAX_MISSING` such requests are remembered.
+ * - Each CID gets its own response, also if two CIDs have the same hash. The peer waits for both.
  * - For an outsider, a private block looks like a missing block.
  */
 import type { Connection, Libp2p, PeerId, Stream } from '@libp2p/interface'
@@ -17,8 +18,9 @@ import { Uint8ArrayList } from 'uint8arraylist'
 
 import type { Access } from '../access.ts'
 import type { BlockStore } from '../blockstore/block-store.ts'
-import { blockKey, cidPrefix, varints } from './keys.ts'
+import { cidPrefix, varints } from './keys.ts'
 import { type BitswapMessage, bitswapMessage, type Block, type Presence, type WantEntry } from './messages.ts'
+import { MissingRequests } from './missing-requests.ts'
 
 export const PROTOCOL = '/ipfs/bitswap/1.2.0'
 export const WANT_BLOCK = 0
@@ -87,9 +89,9 @@ export class RemotePeer {
   /** Aborted when another connection replaces `#connection`. */
   #replaced = new AbortController()
   #stream: Stream | undefined
-  // requests of the peer
+  // requests of the peer, by `cidKey`
   readonly #requests = new Map<string, Request>()
-  readonly #missing = new Map<string, Request>()
+  readonly #missing = new MissingRequests<Request>(MAX_MISSING)
   #reads = 0
 
   constructor(components: RemotePeerComponents, id: PeerId) {
@@ -146,8 +148,8 @@ export class RemotePeer {
     }
 
     for (const { cid, isCancelled, kind, sendDontHave } of entries) {
-      const key = blockKey(cid)
-      this.#missing.delete(key)
+      const key = cidKey(cid)
+      this.#missing.delete(cid)
       if (isCancelled) {
         this.#requests.delete(key)
       } else if (this.#requests.size < MAX_REQUESTS) {
@@ -159,20 +161,13 @@ export class RemotePeer {
 
   /** Call this when a new block has arrived at this node. */
   offer(cid: CID): void {
-    if (this.#missing.size === 0) return
-
-    const key = blockKey(cid)
-    const request = this.#missing.get(key)
-    if (request === undefined || !this.#mayGet(cid)) return
-    this.#missing.delete(key)
-    this.#requests.set(key, request)
-    this.#serve()
+    for (const request of this.#missing.waitingFor(cid)) this.#resume(request)
   }
 
   /** Serves the waiting requests that are allowed now. */
   offerAll(): void {
-    for (const { cid } of this.#missing.values()) {
-      if (this.#components.store.size(cid) !== undefined) this.offer(cid)
+    for (const request of this.#missing.all()) {
+      if (this.#components.store.size(request.cid) !== undefined) this.#resume(request)
     }
   }
 
@@ -194,6 +189,14 @@ export class RemotePeer {
     return access.isMember(this.id.toString()) || access.isPublic(cid)
   }
 
+  #resume(request: Request): void {
+    if (!this.#mayGet(request.cid)) return
+
+    this.#missing.delete(request.cid)
+    this.#requests.set(cidKey(request.cid), request)
+    this.#serve()
+  }
+
   #queue(entry: WantEntry): void {
     this.#entries.set(cidKey(entry.cid), entry)
     this.#send()
@@ -205,14 +208,14 @@ export class RemotePeer {
       if (isFull || this.#reads >= MAX_READS) return
       this.#requests.delete(key)
       this.#reads += 1
-      void this.#respond(key, request).finally(() => {
+      void this.#respond(request).finally(() => {
         this.#reads -= 1
         this.#serve()
       })
     }
   }
 
-  async #respond(key: string, request: Request): Promise<void> {
+  async #respond(request: Request): Promise<void> {
     const { cid } = request
     const { store, logger } = this.#components
     let bytes: Uint8Array | undefined
@@ -232,7 +235,7 @@ export class RemotePeer {
       this.#blocks.push({ prefix: cidPrefix(cid), data: bytes })
       this.#queuedBytes += bytes.byteLength
     } else {
-      if (this.#missing.size < MAX_MISSING) this.#missing.set(key, request)
+      this.#missing.add(request)
       if (request.sendDontHave) this.#presences.push({ cid, kind: DONT_HAVE })
     }
     this.#send()
