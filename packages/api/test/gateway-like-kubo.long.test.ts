@@ -1,5 +1,6 @@
 /** Sends the same requests to the gateway of a real Kubo and to ours. Kubo also builds the content. */
 import { silentLogger } from '@pinset/interface'
+import { CID } from 'multiformats/cid'
 import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { type IncomingMessage, request } from 'node:http'
 import { tmpdir } from 'node:os'
@@ -12,6 +13,7 @@ import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 import { KuboConnector } from '../../ipfs-connector/src/index.ts'
 import { bytesOf, collect, file, streamOf } from '../../ipfs-connector/test/samples.ts'
 import { TestNodes } from '../../ipfs-node/test/test-nodes.ts'
+import { FORMAT_TYPES } from '../src/gateway/formats.ts'
 import { createGateway } from '../src/index.ts'
 
 const { cluster } = await shareCluster()
@@ -112,6 +114,44 @@ const OTHERS: readonly Case[] = [
   ['GET /away/a/b', SITE],
 ]
 
+/** Each format is requested for each of these paths. */
+const PATHS = [
+  '{site}/',
+  '{site}/docs/',
+  '{site}/film.png',
+  '{site}/files/prices',
+  '{site}/sharded/31.txt',
+  '{site}/sharded/60.txt',
+  '{site}/link',
+  '{dated}',
+  '{cbor}',
+  '{cbor}/title',
+  '{cbor}/next',
+  '{cbor}/next/sites/0/style.css',
+  '{signed}/link/style.css',
+]
+
+type Head = Readonly<Record<string, unknown>>
+
+/** Our lists are longer than Kubo's. */
+const LIST_HEADERS = ['access-control-allow-headers', 'access-control-expose-headers']
+const listOf = (header: unknown): string[] => String(header).split(', ')
+
+/** The headers that may differ from Kubo's. docs/DIVERGENCE.md gives the reasons. */
+function ownHeaders(format: string, [line]: Case, theirs: Head): string[] {
+  const isArchive = format === 'car' || format === 'tar'
+  const isFile = ['none', 'json', 'cbor'].includes(format) && !String(theirs['etag']).includes('.')
+  const isIndexPage = isFile && line.includes('/?')
+  const hasOwnName = line.includes('filename=') ? isIndexPage : isArchive
+  return [
+    'date',
+    ...(isArchive ? ['content-length'] : []),
+    ...(format === 'car' ? ['etag'] : []),
+    ...(isFile ? ['content-location'] : []),
+    ...(hasOwnName ? ['content-disposition'] : []),
+  ]
+}
+
 describe.skipIf(!hasKubo)('the gateway beside the gateway of Kubo', () => {
   const resources = new AsyncDisposableStack()
   const cids: Record<string, string> = {}
@@ -136,9 +176,14 @@ describe.skipIf(!hasKubo)('the gateway beside the gateway of Kubo', () => {
     cids['site'] = (await kubo.run('add', '-rQ', '--cid-version=1', folder)).trim()
     const next = await put('dag-json', { sites: [{ '/': cids['site'] }] })
     cids['cbor'] = (await put('dag-cbor', { title: 'a record', next }))['/']
+    cids['dated'] = await kubo.add('with a date', 'mtime=1000000000')
+    const payload = Buffer.from(CID.parse(cids['site']).bytes).toString('base64url')
+    cids['signed'] = (await put('dag-jose', { payload, signatures: [{ signature: 'c2lnbg' }] }))['/']
+    const links = ['cbor', 'dated', 'signed'].map((name) => ({ '/': cids[name] }))
+    const all = (await put('dag-cbor', links))['/']
     urls['reference'] = await kubo.gateway()
 
-    const car = await (await fetch(`${urls['reference']}/ipfs/${cids['cbor']}?format=car`)).bytes()
+    const car = await (await fetch(`${urls['reference']}/ipfs/${all}?format=car`)).bytes()
     const builtIn = await resources.adopt(new TestNodes(), (nodes) => nodes.close()).start()
     const onKubo = new KuboConnector({
       api: await kubo.url(),
@@ -160,15 +205,18 @@ describe.skipIf(!hasKubo)('the gateway beside the gateway of Kubo', () => {
 
   const fill = (text: string): string => text.replaceAll(/\{(\w+)\}/gu, (_, name: string) => cids[name] ?? '')
 
-  async function ask(server: string, [line, given = {}]: Case, names: readonly string[]) {
+  async function ask(server: string, [line, given = {}]: Case, names?: readonly string[]) {
     const [method, path] = fill(line).split(' ')
     const headers = Object.fromEntries(Object.entries(given).map(([name, value]) => [name, fill(value)]))
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       request(`${urls[server]}${path}`, { method, headers, agent: false }, resolve).on('error', reject).end()
     })
-    const shown = names.map((name) => [name, response.headers[name]?.toString().replace('; charset=utf-8', '')])
+    const shown = (names ?? Object.keys(response.headers)).map((name) => [
+      name,
+      response.headers[name]?.toString().replace('; charset=utf-8', ''),
+    ])
     return {
-      head: { status: response.statusCode, ...(Object.fromEntries(shown) as object) },
+      head: { status: response.statusCode, ...Object.fromEntries(shown) } as Head,
       body: (await buffer(response)).toString('base64'),
     }
   }
@@ -182,6 +230,30 @@ describe.skipIf(!hasKubo)('the gateway beside the gateway of Kubo', () => {
       expect(ours.head).toEqual(theirs.head)
       expect(ours.body === theirs.body).toBe(true)
     })
+
+    it.each(Object.entries({ none: '*/*', ...FORMAT_TYPES }))(
+      'has the headers of Kubo for the format %s',
+      async (format, accept) => {
+        const requests = PATHS.flatMap((path): Case[] => [
+          [`GET /ipfs/${path}?format=${format}`],
+          [`GET /ipfs/${path}`, { accept }],
+          [`HEAD /ipfs/${path}?format=${format}&filename=mine`],
+        ])
+        for (const each of requests) {
+          const [{ head: ours }, { head: theirs }] = await Promise.all([ask(kind, each), ask('reference', each)])
+          const label = JSON.stringify(each)
+          expect.soft(ours['status'] === 200, label).toBe(theirs['status'] === 200)
+          if (theirs['status'] !== 200) continue
+
+          const own = ownHeaders(format, each, theirs)
+          const shared = Object.entries(theirs).filter(([name]) => !own.includes(name) && !LIST_HEADERS.includes(name))
+          expect.soft(ours, label).toMatchObject(Object.fromEntries(shared))
+          for (const name of LIST_HEADERS) {
+            expect.soft(listOf(ours[name]), label).toEqual(expect.arrayContaining(listOf(theirs[name])))
+          }
+        }
+      },
+    )
 
     it.each(named(OTHERS))('has the same status for %s', async (_, each) => {
       const names = ['location', 'content-range']

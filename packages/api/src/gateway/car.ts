@@ -1,7 +1,7 @@
 /** CAR responses of the trustless gateway: https://specs.ipfs.tech/http-gateways/trustless-gateway/. */
 import type { GetBlock } from '@pinset/dag'
 import { CAR_TYPE, InvalidRequestError } from '@pinset/interface'
-import { type CarSelection, walkPath, writeCar } from '@pinset/unixfs'
+import { type CarSelection, type WalkedPath, walkPath, writeCar } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'
 
@@ -22,6 +22,10 @@ export interface CarRequest {
 
 export interface CarResponse extends Pick<CarSelection, 'target'> {
   readonly headers: { readonly 'content-type': string; readonly 'accept-ranges': string; readonly etag: string }
+  /** Undefined if the path exists. Otherwise its first name that does not exist. */
+  readonly missingName: string | undefined
+  /** For `X-Ipfs-Roots`: the root, and the block of each name. As in Kubo, only the root if the path does not exist. */
+  readonly cids: readonly CID[]
   /** The parameters that the header `Accept` has chosen, as options of a query, such as `car-dups=y`. */
   readonly accepted: [name: string, value: string][]
   /** Throws if the archive cannot be completed. Then the caller must close the connection. */
@@ -40,7 +44,9 @@ export async function carResponse(request: CarRequest, getBlock: GetBlock): Prom
   const scope = choice('dag-scope', search.get('dag-scope') ?? (range === undefined ? 'all' : 'entity'), SCOPES)
   const { order, dups, accepted } = variantOf(request)
 
-  const selection = { ...(await provePath(getBlock, request)), scope, range, hasDuplicates: dups === 'y' }
+  const { proof, kind, cid, cids } = await provePath(getBlock, request)
+  const isMissing = kind === 'missing'
+  const selection = { path: proof, target: isMissing ? undefined : cid, scope, range, hasDuplicates: dups === 'y' }
   const variant = hash('sha256', JSON.stringify([names, scope, range, order, dups])).slice(0, 16)
   return {
     headers: {
@@ -49,24 +55,22 @@ export async function carResponse(request: CarRequest, getBlock: GetBlock): Prom
       // Weak, because the specification does not fix the bytes of an archive.
       etag: `W/"${root.toString()}.car.${variant}"`,
     },
+    missingName: isMissing ? names[cids.length - 1] : undefined,
+    cids: isMissing ? [root] : cids,
     accepted,
     target: selection.target,
     chunks: writeCar(getBlock, selection),
   }
 }
 
-async function provePath(
-  getBlock: GetBlock,
-  { root, names }: CarRequest,
-): Promise<Pick<CarSelection, 'path' | 'target'>> {
-  const path: CID[] = []
+/** Walks the path, and lists the blocks that this has needed. */
+async function provePath(getBlock: GetBlock, { root, names }: CarRequest): Promise<WalkedPath & { proof: CID[] }> {
+  const proof: CID[] = []
   const record: GetBlock = (cid) => {
-    if (path.at(-1)?.equals(cid) !== true) path.push(cid)
+    if (proof.at(-1)?.equals(cid) !== true) proof.push(cid)
     return getBlock(cid)
   }
-
-  const { kind, cid } = await walkPath(record, root, names)
-  return { path, target: kind === 'missing' ? undefined : cid }
+  return { ...(await walkPath(record, root, names)), proof }
 }
 
 /**

@@ -147,17 +147,14 @@ function finalError(error: unknown): unknown {
 
 async function respond(exchange: Exchange): Promise<ApiResponse<never>> {
   const { target, getBlock, format } = exchange
-  // For a missing path, the public gateway sends the blocks that prove it is missing. The API sends an error, or
-  // clients would save the proof as their archive.
-  if (format === 'car' && exchange.isPublic) return await serveCar(exchange)
+  if (format === 'car') return await serveCar(exchange)
 
   const { kind, cid, cids } = await walkPath(getBlock, target.cid, target.names)
   const found = { cid, cids, name: target.names.at(-1) ?? target.title ?? '', status: 200 }
   if (kind === 'missing') return await serveMissing(exchange, target.names[cids.length - 1] ?? '')
-  if (format === 'car') return await serveCar(exchange)
+  if (format === 'raw') return await serveBlock(exchange, found, format)
   if (kind === 'field') return refusal(501, 'this path ends inside of a block; ask for the whole block')
-  if (format === 'tar') return await serveTar(exchange, found)
-  return format === 'raw' ? await serveBlock(exchange, found, format) : await serveEntry(exchange, found)
+  return format === 'tar' ? await serveTar(exchange, found) : await serveEntry(exchange, found)
 }
 
 /** The response for a path that does not exist. Only a website with a host name of its own can change it. */
@@ -328,10 +325,13 @@ async function serveCar(exchange: Exchange): Promise<ApiResponse<never>> {
   const { raw, target, getBlock, query } = exchange
   const { cid, names } = target
   const archive = await carResponse({ root: cid, names, search: query, accept: raw.headers.accept ?? '' }, getBlock)
+  // For a missing path, the public gateway sends the blocks that prove it is missing. The API sends an error, or
+  // clients would save the proof as their archive.
+  if (archive.missingName !== undefined && !exchange.isPublic) throw noSuchName(archive.missingName)
   if (archive.target !== undefined) checkPath(exchange.denylist?.(), { cid: archive.target, names: [] })
 
   const headers = {
-    ...headersOf(exchange, { cids: [cid] }, ''),
+    ...headersOf(exchange, archive, ''),
     ...archive.headers,
     ...locationOf(exchange, archive.accepted),
     ...disposition('attachment', query.get('filename') || `${names.at(-1) ?? target.title ?? cid.toString()}.car`),
