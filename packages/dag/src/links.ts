@@ -7,6 +7,7 @@ import * as raw from 'multiformats/codecs/raw'
 import { identity } from 'multiformats/hashes/identity'
 
 import { dagKey } from './cid-set.ts'
+import { dagJose } from './codecs/dag-jose.ts'
 import { dagCbor, dagJson, dagPb } from './codecs/ipld-codecs.ts'
 import { OTHER_CODECS } from './codecs/other-codecs.ts'
 
@@ -20,7 +21,7 @@ export type Codec = BlockCodec<number, unknown>
 
 /** The codecs that Pinset can decode and encode, by their code in the table of multicodecs. */
 export const CODECS: ReadonlyMap<number, Codec> = new Map(
-  [raw, dagPb, dagCbor, dagJson, json].map((codec) => [codec.code, codec as Codec]),
+  [raw, dagPb, dagCbor, dagJson, dagJose, json].map((codec) => [codec.code, codec as Codec]),
 )
 
 /** The codes of all codecs whose links Pinset can read. */

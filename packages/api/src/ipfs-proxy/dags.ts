@@ -9,6 +9,7 @@ import {
   carSection,
   CidSet,
   codecOf,
+  convertBlock,
   DAG_PB,
   DagLimitError,
   DagWalk,
@@ -42,18 +43,9 @@ export const DAG_HANDLERS = {
   },
 
   async 'dag/get'({ paths: [path], query, reader }) {
-    const output = codecOf(query.outputCodec ?? 'dag-json')
     const { cid, remainder } = await reader.locate(path)
-    const input = codecOf(cid.code)
-    const block = await reader.getBlock(cid)
-
-    try {
-      const found = remainder.reduce((parent, name) => (parent as Record<string, unknown>)[name], input.decode(block))
-      return bytesResponse('text/plain', output.encode(found))
-    } catch (cause) {
-      const message = `this is not ${input.name}, or it cannot be written as ${output.name}: ${messageOf(cause)}`
-      throw new InvalidRequestError(message, { cause })
-    }
+    const conversion = { from: cid.code, to: query.outputCodec ?? 'dag-json', path: remainder }
+    return bytesResponse('text/plain', convertBlock(await reader.getBlock(cid), conversion))
   },
 
   async 'dag/resolve'({ paths: [path], reader }) {

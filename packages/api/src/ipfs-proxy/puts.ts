@@ -1,6 +1,16 @@
 /** The commands `block/put` and `dag/put`. Each part of the upload becomes one block. */
-import { type Block, carHeader, carSection, cidOf, codecOf, MAX_BLOCK_BYTES, multihashOf, RAW } from '@pinset/dag'
-import { type Cluster, IncompleteDagError, InvalidRequestError, messageOf } from '@pinset/interface'
+import {
+  type Block,
+  carHeader,
+  carSection,
+  cidOf,
+  codecOf,
+  convertBlock,
+  MAX_BLOCK_BYTES,
+  multihashOf,
+  RAW,
+} from '@pinset/dag'
+import { type Cluster, IncompleteDagError, InvalidRequestError } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 
 import { bodyChunks, bodyParts, readWhole } from '../upload/body-chunks.ts'
@@ -42,7 +52,7 @@ export function createPutHandlers(whole: Cluster): CommandHandlers<'block/put' |
     'dag/put'(call) {
       const { inputCodec: input = 'dag-json', storeCodec: store = 'dag-cbor', hash = 'sha2-256' } = call.query
       const toBlock = (given: Uint8Array): Block => {
-        const bytes = convert(given, input, store)
+        const bytes = convertBlock(given, { from: input, to: store, isLossless: true })
         return { cid: cidOf(bytes, store, hash, 1), bytes }
       }
       const toLine = ({ cid }: Block): unknown => ({ Cid: { '/': cid.toString() } })
@@ -118,15 +128,4 @@ function withDigestLength({ cid, bytes }: Block, length: number): CID {
     throw new InvalidRequestError(`the hash function has no digest of ${length} bytes; leave out mhlen`)
   }
   return CID.create(cid.version, cid.code, multihash)
-}
-
-function convert(bytes: Uint8Array, input: string, store: string): Uint8Array {
-  const from = codecOf(input)
-  const to = codecOf(store)
-  try {
-    return to.encode(from.decode(bytes))
-  } catch (cause) {
-    const message = `this is not ${input}, or it cannot be stored as ${store}: ${messageOf(cause)}`
-    throw new InvalidRequestError(message, { cause })
-  }
 }

@@ -1,9 +1,6 @@
 /** Finds the links of codecs that Pinset holds but does not convert. They are the links that Kubo follows. */
-import { cidFromBytes } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
-
-import { dagCbor } from './ipld-codecs.ts'
 
 export interface LinkReader {
   readonly code: number
@@ -19,22 +16,7 @@ const SHA1_BYTES = 20
 export const OTHER_CODECS: readonly LinkReader[] = [
   { code: 0x51, name: 'cbor', links: () => [] },
   { code: GIT_RAW, name: 'git-raw', links: gitLinks },
-  { code: 0x85, name: 'dag-jose', links: joseLinks },
 ]
-
-/**
- * A signature links to its payload. The links of an encrypted block cannot be read.
- *
- * @see https://ipld.io/specs/codecs/dag-jose/spec/
- */
-function joseLinks(bytes: Uint8Array): CID[] {
-  const { payload, link } = dagCbor.decode(bytes) as { readonly payload?: Uint8Array; readonly link?: unknown }
-  if (link instanceof CID) return [link as CID]
-  if (payload === undefined) return []
-  if (!(payload instanceof Uint8Array)) throw new Error('the payload is not bytes')
-
-  return [cidFromBytes(payload)]
-}
 
 /**
  * A block is an object of Git with its header, not compressed.
