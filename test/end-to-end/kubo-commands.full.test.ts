@@ -26,16 +26,28 @@ const VALUES: Readonly<Record<string, string>> = Object.fromEntries(
     .map((pair) => pair.split('=') as [string, string]),
 )
 
-const PROVIDE = 'fast-provide-dag fast-provide-root fast-provide-wait'
+/** Clients send an empty value for "not set", and also these values. */
+const OTHER_VALUES: Readonly<Record<string, readonly string[]>> = {
+  'cid-version': ['0', '-1'],
+  'compression-level': ['0', '-1'],
+  length: ['0'],
+  'max-depth': ['0', '-1'],
+  'max-directory-links': ['0'],
+  'max-file-links': ['0'],
+  mhlen: ['-1'],
+  name: ['none'],
+  offset: ['0'],
+}
+/** The response of these commands is the content, which has no encoding. */
+const SENDS_BYTES = new Set(['block/get', 'cat', 'dag/export', 'dag/get', 'get'])
+
 /** The options that the proxy refuses, besides `encoding`. With a Kubo behind it, those with a star work. */
 const REFUSED: Readonly<Record<string, string>> = {
-  add: `${PROVIDE} fscache inline mode mtime mtime-nsecs nocopy to-files`,
-  'block/put': 'allow-big-block',
-  'dag/import': `allow-big-block ${PROVIDE}`,
-  'dag/put': 'allow-big-block',
+  add: 'fast-provide-wait inline mode mtime mtime-nsecs nocopy to-files',
+  'dag/import': 'fast-provide-wait',
   id: 'peerid-base*',
-  'pin/add': `${PROVIDE} offline local`,
-  'pin/update': `${PROVIDE} offline local`,
+  'pin/add': 'fast-provide-wait offline local',
+  'pin/update': 'fast-provide-wait offline local',
 }
 
 interface Sample {
@@ -272,8 +284,7 @@ describe.skipIf(!hasKubo)('the IPFS proxy', () => {
     expect((await post(urls[node], `pin/ls?${inFolder}`)).text).toContain('no response in time')
   })
 
-  it.each(NODES)('with %s, refuses an unknown option, and pins nothing for a flag without a value', async (node) => {
-    expect((await post(urls[node], 'add?replication=1', 'x')).text).toContain('there is no option')
+  it.each(NODES)('with %s, pins nothing for a flag without a value', async (node) => {
     const { Hash } = JSON.parse((await post(urls[node], 'add?n', 'only its hash')).text) as { Hash: string }
     expect((await post(urls[node], `pin/ls?arg=${Hash}`)).text).toContain('is not pinned')
   })
@@ -313,12 +324,15 @@ describe.skipIf(!hasKubo)('the IPFS proxy', () => {
     'responds like Kubo to each option of %s, or refuses it',
     async (command, sample) => {
       const refused = { 'the built-in node': new Set<string>(), Kubo: new Set<string>() }
-      const options = optionsOf(kuboCommands, command.split('/'))
+      const options = [...optionsOf(kuboCommands, command.split('/')), ['no-such-option']]
       expect(options.flat()).toEqual(expect.arrayContaining(['cid-base', 'enc', 'offline']))
       for (const [long = '', ...short] of options) {
         const value = VALUES[`${command}:${long}`] ?? VALUES[long] ?? ''
-        const tries = [long, ...short].map((name) => [name, value])
-        for (const [name = '', given = ''] of value === '' ? [...tries, [long, 'true'], [long, 'false']] : tries) {
+        const usual = [long, ...short].map((name) => [name, value])
+        const others = value === '' ? ['true', 'false', 'tRUE'] : ['', ...(OTHER_VALUES[long] ?? [])]
+        for (const [name = '', given = ''] of [...usual, ...others.map((other) => [long, other])]) {
+          // Kubo has no response of its own for a time limit that is over or malformed.
+          if (long === 'timeout' && given !== value) continue
           const query = new URLSearchParams(filled(sample.query ?? ''))
           query.delete(long)
           query.set(name, given)
@@ -328,11 +342,14 @@ describe.skipIf(!hasKubo)('the IPFS proxy', () => {
           }
           const asking = Promise.all(NODES.map(async (node) => ({ node, ...(await ask(urls[node])) })))
           const [expected, responses] = await Promise.all([ask(urls.oracle), asking])
+          // The proxy may be more tolerant than Kubo.
+          if (!expected.isOk && value !== '' && given !== value) continue
+
           for (const { node, ...response } of responses) {
             const isRefused = !response.isOk && /option \S+ is not supported[:, ]+\w+/u.test(response.text)
             if (isRefused) refused[node].add(long)
             // As text, the responses of two nodes differ in their ids and sizes.
-            if (isRefused || long === 'encoding') continue
+            if (isRefused || (long === 'encoding' && !SENDS_BYTES.has(command))) continue
             const found = comparable(response, sample)
             expect.soft(found, `${node}: ${name}=${given}`).toEqual(comparable(expected, sample))
           }
@@ -340,9 +357,10 @@ describe.skipIf(!hasKubo)('the IPFS proxy', () => {
       }
       const names = (REFUSED[command] ?? '').split(' ').filter((name) => name !== '')
       const isPassedOn = command === 'id' || command === 'version'
+      const encoding = SENDS_BYTES.has(command) ? [] : ['encoding']
       expect(refused).toEqual({
-        'the built-in node': new Set(['encoding', ...names.map((name) => name.replace('*', ''))]),
-        Kubo: new Set([...(isPassedOn ? [] : ['encoding']), ...names.filter((name) => !name.endsWith('*'))]),
+        'the built-in node': new Set([...encoding, ...names.map((name) => name.replace('*', ''))]),
+        Kubo: new Set([...(isPassedOn ? [] : encoding), ...names.filter((name) => !name.endsWith('*'))]),
       })
     },
   )

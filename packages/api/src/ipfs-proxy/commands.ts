@@ -2,8 +2,8 @@
  * The commands of Kubo's RPC API that the IPFS proxy takes, with their options. Source:
  * https://docs.ipfs.tech/reference/kubo/rpc/, Kubo 0.43.
  *
- * An option that is not in this table is refused. So are all commands that are not here, because they control the node
- * or its machine.
+ * Like Kubo, the proxy ignores an option that is not in this table. Most of them select files or format the output on
+ * the client. Commands that are not here are refused, because they control the node or its machine.
  */
 import {
   bytes,
@@ -11,15 +11,19 @@ import {
   FLAG,
   number,
   type Options,
+  PIN_OPTIONS,
   type Policy,
   post,
   type RouteDefinition,
   TEXT,
   UNIXFS_OPTIONS,
+  VERSION_OPTIONS,
   word,
 } from '@pinset/endpoints'
 
 export const API_PATH = '/api/v0/'
+/** The version of Kubo whose commands this table has. */
+export const KUBO_VERSION = '0.43.0'
 
 export interface Command extends Policy {
   /** The options that the handler implements. `arg` may come several times, so the handlers read it from the URL. */
@@ -27,17 +31,11 @@ export interface Command extends Policy {
   /** The long name for each short name. */
   readonly aliases?: Readonly<Record<string, string>>
   /**
-   * Clients send these options, but they change nothing in Kubo's JSON response. Most of them select files or format
-   * the output on the client.
+   * The options that would change the result in Kubo, and that Pinset lacks. Each has the reason why it must be off.
    */
-  readonly inert?: readonly string[]
-  /**
-   * `kubo-rpc-client` 7 also puts its own settings into the URL, as `NAME` or `NAME=VALUE`. Kubo does not know them,
-   * and they ask for nothing: for example, `path` is also a part of the argument.
-   */
-  readonly ofJsClient?: readonly string[]
-  /** The reason why the option must be off. */
   readonly refused?: Readonly<Record<string, string>>
+  /** The response is the content itself, so the option `encoding` has no effect. */
+  readonly sendsBytes?: true
   /**
    * Most commands have a body: an upload, or the arguments after the first one, if they come from the standard input of
    * `ipfs`.
@@ -49,19 +47,28 @@ export interface Command extends Policy {
 /** The options of all commands. `offline` forbids the search for blocks. */
 export const GLOBAL = {
   query: { 'cid-base': TEXT, 'upgrade-cidv0-in-output': FLAG, offline: FLAG, timeout: DURATION },
-  aliases: { c: 'config', D: 'debug', enc: 'encoding', h: 'help', L: 'offline', local: 'offline' },
-  inert: ['api', 'api-auth', 'config', 'config-file', 'debug', 'help', 'repo-dir', 'stream-channels'],
-  ofJsClient: ['headers', 'preload', 'signal'],
+  aliases: { enc: 'encoding', L: 'offline', local: 'offline' },
 }
 
-const ANNOUNCED = 'the peers announce public pins by themselves, and never announce private pins'
-const PROVIDE = { 'fast-provide-root': ANNOUNCED, 'fast-provide-dag': ANNOUNCED, 'fast-provide-wait': ANNOUNCED }
+/**
+ * The options of the REST API that say how to keep a pin. Kubo would ignore them, but then a pin could get fewer copies
+ * or more readers than the caller has asked for. So the commands that change pins refuse them.
+ */
+export const CLUSTER_OPTIONS: ReadonlySet<string> = new Set([
+  ...Object.keys({ ...PIN_OPTIONS, ...VERSION_OPTIONS }),
+  'dry-run',
+  'no-pin',
+  'shard',
+])
+
+const PROVIDE = {
+  'fast-provide-wait': 'the peers announce public pins later by themselves, and never announce private pins',
+}
 const FETCH = { ...PROVIDE, offline: 'the peers fetch the blocks of a pin that they do not have' }
-const BIG_BLOCK = { 'allow-big-block': 'other peers cannot fetch blocks of more than 2 MiB' }
-const FILESTORE = 'the peers keep copies of the content, not references to files on your disk'
 const MTIME = 'use --preserve-mtime to keep the dates of the files'
 
 const BYTES = number(0, Number.MAX_SAFE_INTEGER)
+const INTEGER = number(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER)
 const UPLOAD = { scope: 'add', stream: 'upload' } as const
 const READ = { scope: 'read', deadline: 'none' } as const
 /** A command that may read many blocks counts as a file in the limits. */
@@ -69,56 +76,40 @@ const LONG_READ = { scope: 'read', stream: 'file' } as const
 
 /** Commands that read the content at the paths in their arguments. */
 export const READ_COMMANDS = {
-  'block/get': { ...READ, ofJsClient: ['local-resolve', 'path'] },
+  'block/get': { ...READ, sendsBytes: true },
   'block/stat': READ,
   cat: {
     ...LONG_READ,
+    sendsBytes: true,
     takesSeveralPaths: true,
     query: { offset: BYTES, length: BYTES },
-    aliases: { l: 'length', o: 'offset', p: 'progress' },
-    inert: ['progress'],
+    aliases: { l: 'length', o: 'offset' },
   },
-  'dag/export': { ...LONG_READ, query: { 'local-only': FLAG }, aliases: { p: 'progress' }, inert: ['progress'] },
-  'dag/get': { ...READ, query: { 'output-codec': TEXT } },
-  'dag/resolve': { ...READ, ofJsClient: ['path'] },
+  'dag/export': { ...LONG_READ, sendsBytes: true, query: { 'local-only': FLAG } },
+  'dag/get': { ...READ, sendsBytes: true, query: { 'output-codec': TEXT } },
+  'dag/resolve': READ,
   'dag/stat': { ...LONG_READ, takesSeveralPaths: true, query: { progress: FLAG }, aliases: { p: 'progress' } },
-  'files/stat': {
-    ...LONG_READ,
-    query: { 'with-local': FLAG },
-    aliases: { f: 'flush' },
-    inert: ['flush', 'format', 'hash', 'size'],
-  },
+  'files/stat': { ...LONG_READ, query: { 'with-local': FLAG } },
   get: {
     ...LONG_READ,
-    query: { archive: FLAG, compress: FLAG, 'compression-level': number(1, 9) },
-    aliases: { a: 'archive', C: 'compress', l: 'compression-level', o: 'output', p: 'progress' },
-    inert: ['output', 'progress'],
+    sendsBytes: true,
+    query: { archive: FLAG, compress: FLAG, 'compression-level': INTEGER },
+    aliases: { a: 'archive', C: 'compress', l: 'compression-level' },
   },
   ls: {
     ...LONG_READ,
     takesSeveralPaths: true,
     query: { 'resolve-type': FLAG, size: FLAG, stream: FLAG },
-    aliases: { l: 'long', s: 'stream', v: 'headers' },
-    inert: ['headers', 'long'],
+    aliases: { s: 'stream' },
   },
   refs: {
     ...LONG_READ,
     takesSeveralPaths: true,
-    query: {
-      format: TEXT,
-      edges: FLAG,
-      unique: FLAG,
-      recursive: FLAG,
-      'max-depth': number(-1, Number.MAX_SAFE_INTEGER),
-    },
+    query: { format: TEXT, edges: FLAG, unique: FLAG, recursive: FLAG, 'max-depth': INTEGER },
     aliases: { e: 'edges', r: 'recursive', u: 'unique' },
   },
-  // These options apply only to names of IPNS.
-  resolve: {
-    ...READ,
-    aliases: { dhtrc: 'dht-record-count', dhtt: 'dht-timeout', r: 'recursive' },
-    inert: ['dht-record-count', 'dht-timeout', 'recursive'],
-  },
+  // Its options apply only to names of IPNS.
+  resolve: READ,
 } satisfies Record<string, Command>
 
 /** The commands that Pinset implements. */
@@ -126,10 +117,8 @@ export const COMMANDS = {
   ...READ_COMMANDS,
   'pin/add': {
     scope: 'add',
-    // The command does not wait for the content, so it has no progress before its result.
-    query: { recursive: FLAG, name: TEXT, progress: FLAG },
+    query: { recursive: FLAG, name: TEXT },
     aliases: { n: 'name', r: 'recursive' },
-    ofJsClient: ['lock', 'stream'],
     refused: FETCH,
   },
   'pin/rm': { scope: 'pin', query: { recursive: FLAG }, aliases: { r: 'recursive' } },
@@ -139,14 +128,14 @@ export const COMMANDS = {
     stream: 'list',
     catchesUp: true,
     query: { type: word(['all', 'recursive', 'direct', 'indirect']), name: TEXT, names: FLAG, stream: FLAG },
-    aliases: { n: 'name', q: 'quiet', s: 'stream', t: 'type' },
-    inert: ['quiet'],
-    ofJsClient: ['paths'],
+    aliases: { n: 'name', s: 'stream', t: 'type' },
   },
   add: {
     ...UPLOAD,
     query: {
       ...UNIXFS_OPTIONS,
+      // -1 means the default.
+      'cid-version': number(-1, 1),
       silent: FLAG,
       trickle: FLAG,
       progress: FLAG,
@@ -154,81 +143,34 @@ export const COMMANDS = {
       'pin-name': TEXT,
       'only-hash': FLAG,
     },
-    ofJsClient: ['block-write-concurrency', 'file-import-concurrency'],
-    aliases: {
-      E: 'empty-dirs',
-      H: 'hidden',
-      n: 'only-hash',
-      p: 'progress',
-      q: 'quiet',
-      Q: 'quieter',
-      r: 'recursive',
-      s: 'chunker',
-      t: 'trickle',
-      w: 'wrap-with-directory',
-    },
-    inert: [
-      'dereference-args',
-      'dereference-symlinks',
-      'hidden',
-      'ignore',
-      'ignore-rules-path',
-      'inline-limit',
-      'quiet',
-      'quieter',
-      'recursive',
-      'stdin-name',
-    ],
+    aliases: { E: 'empty-dirs', n: 'only-hash', p: 'progress', s: 'chunker', t: 'trickle', w: 'wrap-with-directory' },
     refused: {
       ...PROVIDE,
-      fscache: FILESTORE,
+      // The proxy of IPFS Cluster has these two options.
+      format: 'use `dag import` for a CAR file',
+      name: 'use --pin-name',
       inline: 'content inside of a CID has no block that the peers could pin',
       mode: 'use --preserve-mode to keep the permissions of the files',
       mtime: MTIME,
       'mtime-nsecs': MTIME,
-      nocopy: FILESTORE,
+      nocopy: 'the peers keep copies of the content, not references to files on your disk',
       'to-files': 'the files of MFS belong to one IPFS node; use --pin-name to give a name',
     },
   },
-  'dag/import': {
-    ...UPLOAD,
-    query: { 'pin-roots': FLAG, 'local-only': FLAG, stats: FLAG },
-    inert: ['silent'],
-    refused: { ...PROVIDE, ...BIG_BLOCK },
-  },
+  'dag/import': { ...UPLOAD, query: { 'pin-roots': FLAG, 'local-only': FLAG, stats: FLAG }, refused: PROVIDE },
   'block/put': {
     ...UPLOAD,
-    query: { pin: FLAG, 'cid-codec': TEXT, format: TEXT, mhtype: TEXT, mhlen: number(-1, 128) },
+    query: { pin: FLAG, 'cid-codec': TEXT, format: TEXT, mhtype: TEXT, mhlen: INTEGER },
     aliases: { f: 'format' },
-    ofJsClient: ['version=1'],
-    refused: BIG_BLOCK,
   },
-  'dag/put': {
-    ...UPLOAD,
-    query: { pin: FLAG, 'input-codec': TEXT, 'store-codec': TEXT, hash: TEXT },
-    ofJsClient: ['version=1'],
-    refused: BIG_BLOCK,
-  },
-  'repo/stat': {
-    scope: 'list',
-    hasNoBody: true,
-    query: { 'size-only': FLAG },
-    aliases: { H: 'human', s: 'size-only' },
-    inert: ['human'],
-  },
-  'repo/gc': {
-    scope: 'admin',
-    deadline: 'none',
-    hasNoBody: true,
-    // The errors of the peers are always in the stream.
-    query: { silent: FLAG, 'stream-errors': FLAG },
-    aliases: { q: 'quiet' },
-    inert: ['quiet'],
-  },
+  'dag/put': { ...UPLOAD, query: { pin: FLAG, 'input-codec': TEXT, 'store-codec': TEXT, hash: TEXT } },
+  'repo/stat': { scope: 'list', hasNoBody: true, query: { 'size-only': FLAG }, aliases: { s: 'size-only' } },
+  // The errors of the peers are always in the stream, also without `stream-errors`.
+  'repo/gc': { scope: 'admin', deadline: 'none', hasNoBody: true, query: { silent: FLAG } },
   // A Kubo answers the next two commands itself. It may search for the node that the argument of `id` names.
-  id: { scope: 'list', deadline: 'none', query: { 'peerid-base': TEXT }, aliases: { f: 'format' }, inert: ['format'] },
-  // The command line of Kubo needs `version` before other commands.
-  version: { scope: 'list', aliases: { n: 'number' }, inert: ['all', 'commit', 'number', 'repo'] },
+  id: { scope: 'list', deadline: 'none', query: { 'peerid-base': TEXT } },
+  // Many clients need `version` before other commands.
+  version: { scope: 'list' },
 } satisfies Record<string, Command>
 
 /** Commands that change or inspect this one node. */

@@ -15,7 +15,7 @@ import {
   writeTar,
 } from '@pinset/unixfs'
 import { pipeline, Readable } from 'node:stream'
-import { constants, createGzip } from 'node:zlib'
+import { createGzip } from 'node:zlib'
 
 import { type ApiResponse, json } from '../endpoint.ts'
 import { valuesResponse } from './options.ts'
@@ -34,8 +34,12 @@ export const FILE_HANDLERS = { cat, get, ls, 'files/stat': filesStat } satisfies
 
 async function cat({ paths, query, reader }: Read<'cat'>): Promise<ApiResponse> {
   const { offset = 0, length = Number.MAX_SAFE_INTEGER } = query
-  const open = async (path: string): Promise<FileNode> =>
-    asFile(await readNode(reader.getBlock, await reader.resolve(path)))
+  const open = async (path: string): Promise<FileNode> => {
+    const node = await readNode(reader.getBlock, await reader.resolve(path))
+    // The Go client reads the target of a symbolic link with `cat`.
+    if (node.kind !== 'symlink') return asFile(node)
+    return { ...node, kind: 'file', data: node.target, bytes: node.target.length, parts: [] }
+  }
 
   // The first blocks of many files would need too much memory, so they are read again.
   const ranges: { readonly path: string; readonly start: number; readonly end: number }[] = []
@@ -57,7 +61,11 @@ async function cat({ paths, query, reader }: Read<'cat'>): Promise<ApiResponse> 
 }
 
 async function get({ paths: [path], query, reader }: Read<'get'>): Promise<ApiResponse> {
-  const { archive = false, compress = false, compressionLevel: level = constants.Z_DEFAULT_COMPRESSION } = query
+  const { archive = false, compress = false, compressionLevel: level } = query
+  if (compress && level !== undefined && (level < 1 || level > 9)) {
+    throw new InvalidRequestError('compression level must be between 1 and 9')
+  }
+
   const { rootText, names } = parsePath(path)
   const cid = await reader.resolve(path)
   const root = await readNode(reader.getBlock, cid)

@@ -6,6 +6,7 @@ import { type Cluster, InvalidRequestError, IpfsError, NO_ERROR } from '@pinset/
 import { parseMultihash, sumBy } from '@pinset/model'
 
 import { json } from '../endpoint.ts'
+import { KUBO_VERSION } from './commands.ts'
 import { type CommandHandlers, readSearch, valuesResponse } from './options.ts'
 
 export const NODE_HANDLERS: CommandHandlers<'id' | 'version' | 'repo/stat' | 'repo/gc'> = {
@@ -28,7 +29,8 @@ export const NODE_HANDLERS: CommandHandlers<'id' | 'version' | 'repo/stat' | 're
 
   version({ cluster }) {
     const System = `${process.arch}/${process.platform}`
-    return json({ Version: cluster.version(), Commit: '', Repo: '1', System, Golang: '' })
+    // Clients compare the version with releases of Kubo, and some refuse a low number.
+    return json({ Version: `${KUBO_VERSION}-pinset`, Commit: cluster.version(), Repo: '1', System, Golang: '' })
   },
 
   async 'repo/stat'({ cluster, query, signal }) {

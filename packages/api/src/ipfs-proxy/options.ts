@@ -1,7 +1,4 @@
-/**
- * Reads the options and arguments of Kubo's commands. Kubo ignores an option that it does not know; the proxy refuses
- * it.
- */
+/** Reads the options and arguments of Kubo's commands. */
 import { listProperties, type Options } from '@pinset/endpoints'
 import { InvalidRequestError } from '@pinset/interface'
 
@@ -11,7 +8,7 @@ import { parseQuery } from '../server/query.ts'
 import { type BodyCall, bodyChunks, readWhole } from '../upload/body-chunks.ts'
 import { boundaryOf, multipartParts } from '../upload/multipart.ts'
 import { createCidFormat, type FormatCid } from './cid-base.ts'
-import { type Command, COMMANDS, GLOBAL, toRoute } from './commands.ts'
+import { CLUSTER_OPTIONS, type Command, COMMANDS, GLOBAL, toRoute } from './commands.ts'
 
 export type CommandName = keyof typeof COMMANDS
 
@@ -63,25 +60,34 @@ export function withKuboOptions(name: CommandName, handlers: CommandHandlers<Com
  * @throws {InvalidRequestError} when Pinset does not support an option. The message has the reason.
  */
 function effectiveOptions(command: Command, options: Options, query: URLSearchParams): URLSearchParams {
-  const { aliases = {}, inert = [], ofJsClient = [], refused = {} } = command
-  const unused = new Set(['arg', ...GLOBAL.inert, ...GLOBAL.ofJsClient, ...inert, ...ofJsClient])
-
   const effective = new URLSearchParams()
   for (const [given, value] of query) {
-    const name = findOwn(aliases, given) ?? findOwn(GLOBAL.aliases, given) ?? given
-    const reason = findOwn(refused, name)
-    if (name === 'encoding') {
-      if (value !== 'json') throw new InvalidRequestError('option encoding is not supported, except for json')
-    } else if (reason !== undefined) {
-      if (!/^(?:0|f|false)$/iu.test(value)) throw new InvalidRequestError(`option ${name} is not supported: ${reason}`)
-    } else if (!unused.has(name) && !unused.has(`${name}=${value}`)) {
-      const option = findOwn(options, name)
-      // In Kubo, a flag without a value is on.
-      const isFlag = option === undefined || option.schema.safeParse('true').data === true
-      effective.append(name, value === '' && isFlag ? 'true' : value)
-    }
+    const name = findOwn(command.aliases ?? {}, given) ?? findOwn(GLOBAL.aliases, given) ?? given
+    const reason = findRefusal(command, name, value)
+    if (reason !== undefined) throw new InvalidRequestError(`option ${name.slice(0, 80)} is not supported: ${reason}`)
+
+    const option = findOwn(options, name)
+    if (option === undefined) continue
+
+    // In Kubo, a flag without a value is on. Flags and the hash function of `add` may have capital letters.
+    const isFlag = option.schema.safeParse('true').data === true
+    if (isFlag) effective.append(name, value.toLowerCase() || 'true')
+    else effective.append(name, name === 'hash' ? value.toLowerCase() : value)
   }
   return effective
+}
+
+/** Returns the reason if the result would be wrong without this option, and Pinset does not implement it. */
+function findRefusal(command: Command, name: string, value: string): string | undefined {
+  if (name === 'encoding') return value === 'json' || command.sendsBytes ? undefined : 'the only encoding is json'
+  if (Object.hasOwn(command.query ?? {}, name)) return undefined
+
+  const reason = findOwn(command.refused ?? {}, name)
+  if (reason !== undefined) return /^(?:0|f|false)$/iu.test(value) ? undefined : reason
+
+  const changesPins = command.scope === 'add' || command.scope === 'pin'
+  const isForCluster = CLUSTER_OPTIONS.has(name) || name.startsWith('meta-')
+  return changesPins && isForCluster ? 'Kubo has no such option; use `pinset` or the REST API' : undefined
 }
 
 function findOwn<Value>(record: Readonly<Record<string, Value>>, name: string): Value | undefined {

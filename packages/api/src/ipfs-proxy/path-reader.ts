@@ -14,6 +14,8 @@ import type { CID } from 'multiformats/cid'
 
 import { withLoadLimit } from '../gateway/load-limit.ts'
 
+const NOT_FOUND = 'block was not found locally (offline): ipld: could not find'
+
 /** A command reads its paths one after the other. So only the DAG of the last path is open. */
 export class PathReader implements Disposable {
   readonly #content: Pick<IpfsContent, 'open'>
@@ -35,7 +37,7 @@ export class PathReader implements Disposable {
       return await this.#open.reader.getBlock(cid)
     } catch (cause) {
       if (cause instanceof NotStoredError) {
-        throw new NotStoredError(`block was not found locally (offline): ${cid.toString()}`, { cause })
+        throw new NotStoredError(`${NOT_FOUND} ${cid.toString()}`, { cause })
       }
       const isLate = this.#signal.aborted && (this.#signal.reason as Error).name === 'TimeoutError'
       throw isLate ? new IpfsError('context deadline exceeded', { cause }) : cause
@@ -95,7 +97,12 @@ interface ParsedPath {
   readonly names: readonly string[]
 }
 
-export const toAbsolutePath = (path: string): string => path.replace(/^(?:ipfs:\/\/|(?!\/))/u, '/ipfs/')
+/** Turns `CID/path`, or a URI such as `ipfs://CID/path`, into `/ipfs/CID/path`. Removes each name `.`. */
+export function toAbsolutePath(path: string): string {
+  const [start = '', scheme = 'ipfs'] = /^(ipfs|ipld|ipns):(?:\/\/)?/iu.exec(path) ?? []
+  const absolute = path.startsWith('/') ? path : `/${scheme.toLowerCase()}/${path.slice(start.length)}`
+  return absolute.replaceAll(/\/\.(?=\/|$)/gu, '')
+}
 
 /**
  * Reads `CID/path`, which may begin with `/ipfs/`, `/ipld/` or `ipfs://`.

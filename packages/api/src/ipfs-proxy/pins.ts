@@ -64,21 +64,23 @@ export const PIN_HANDLERS: CommandHandlers<'pin/add' | 'pin/rm' | 'pin/update' |
   },
 
   async 'pin/ls'(call) {
-    const { type = 'all', name, stream = false } = call.query
-    const names = call.query.names === true || name !== undefined
+    const { type = 'all', stream = false } = call.query
+    const names = call.query.names === true || call.query.name !== undefined
     if (type === 'indirect') {
       throw new InvalidRequestError(
         'the pinset has no list of indirect pins; leave out the type, or ask for recursive or direct',
       )
     }
 
+    const cids = await cidsOf(call)
+    // As in Kubo, the name filters only the whole list.
+    const name = cids.length > 0 ? undefined : call.query.name
     const listed: Listing = ({ pin, requests }) => {
       const request = requests.findLast((each) => each.successor === undefined && each.name.includes(name ?? ''))
       if (request === undefined || (type !== 'all' && pin.mode !== type)) return undefined
       return name === undefined ? pin : { ...pin, name: request.name }
     }
 
-    const cids = await cidsOf(call)
     const pins = cids.length > 0 ? await findPins(call, cids, listed) : pinsOf(call, listed)
     return stream
       ? valuesResponse(pinsToLines(pins, names, call.formatCid))

@@ -11,7 +11,7 @@ import { absentPaths } from './absent-commands.ts'
 import { READ_COMMANDS } from './commands.ts'
 import { type CommandCall, type CommandHandlers, readArguments } from './options.ts'
 import { passOnPaths } from './pass-on.ts'
-import { PathReader } from './path-reader.ts'
+import { PathReader, toAbsolutePath } from './path-reader.ts'
 
 type Name = keyof typeof READ_COMMANDS
 
@@ -87,7 +87,7 @@ function findForeignNamespace(name: Name, paths: readonly string[], call: Comman
     throw new ForbiddenError('only an administrator may read the files of MFS; give a path such as /ipfs/CID/photos')
   }
   // A name may lead to the pin of another owner. `parsePath` refuses it for these users.
-  return onlyOwner === undefined && paths.some((path) => /^(?:\/ipns\/|ipns:\/\/)/u.test(path)) ? 'IPNS' : undefined
+  return onlyOwner === undefined && paths.some((path) => toAbsolutePath(path).startsWith('/ipns/')) ? 'IPNS' : undefined
 }
 
 /**

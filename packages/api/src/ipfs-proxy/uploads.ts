@@ -16,6 +16,8 @@ import { withProgress } from './progress.ts'
  * is their CID.
  */
 const UNNAMED_FILE = /^unnamed file \(\d+\)$/u
+/** The Go client sends each folder without its name. The names in the response are relative to this folder. */
+const UNNAMED_FOLDER = /^unnamed folder \(\d+\)(?:\/|$)/u
 
 export const UPLOAD_HANDLERS: CommandHandlers<'add' | 'dag/import'> = {
   add(call) {
@@ -60,7 +62,7 @@ export const UPLOAD_HANDLERS: CommandHandlers<'add' | 'dag/import'> = {
 type Parts = Parameters<typeof entriesFromParts>[0]
 
 const nameUnnamed = (parts: Parts): AsyncIterable<AddEntry> =>
-  entriesFromParts(parts, (number) => `unnamed file (${number})`)
+  entriesFromParts(parts, (number, isDirectory) => `unnamed ${isDirectory ? 'folder' : 'file'} (${number})`)
 /** In a directory, the builder names such a file after its CID. */
 const keepUnnamed = (parts: Parts): AsyncIterable<AddEntry> => entriesFromParts(parts, () => '')
 
@@ -78,15 +80,16 @@ async function* addFiles(call: CommandCall<'add'>, onProgress: AddOptions['onPro
   const { query, signal } = call
   const { pin = true, pinName: name, wrapWithDirectory = false, onlyHash = false } = query
   const layout = query.trickle === true ? 'trickle' : query.layout
+  const cidVersion = query.cidVersion === 0 || query.cidVersion === 1 ? query.cidVersion : undefined
   const options = {
-    ...chosenUnixfsOptions({ ...query, layout }),
+    ...chosenUnixfsOptions({ ...query, layout, cidVersion }),
     onlyHash,
     isOneVersion: Boolean(name),
     versionOf: { owner: call.owner, name },
     pin: pin ? { owner: call.owner, name: name ?? UNNAMED } : undefined,
     signal,
     ...(onProgress && {
-      onProgress: (path: string, bytes: number) => onProgress(UNNAMED_FILE.test(path) ? '' : path, bytes),
+      onProgress: (path: string, bytes: number) => onProgress(sentPath(path), bytes),
     }),
   }
 
@@ -94,20 +97,27 @@ async function* addFiles(call: CommandCall<'add'>, onProgress: AddOptions['onPro
   const toEntries = wrapWithDirectory ? keepUnnamed : nameUnnamed
   const entries = storeUpload(call, { ...options, onProtected: pinRoot.onProtected }, toEntries)
 
-  for await (const { path, cid, dagBytes, isRoot, pinBytes, placement } of entries) {
+  for await (const { path, cid, contentBytes, dagBytes, isRoot, pinBytes, placement } of entries) {
     if (pin && isRoot && !onlyHash) {
       const root = { cid, bytes: pinBytes, owner: call.owner, name: name ?? (await nameFromPath(path, call)) }
       await pinRoot(root, { path, placement })
     }
-    if (query.silent !== true) {
-      yield { Name: UNNAMED_FILE.test(path) ? cid.toString() : path, Hash: call.formatCid(cid), Size: String(dagBytes) }
-    }
+
+    // Kubo is silent only about files. The Go client needs the line of the root folder.
+    if (query.silent === true && contentBytes > 0) continue
+    const Name = UNNAMED_FILE.test(path) ? cid.toString() : sentPath(path)
+    yield { Name, Hash: call.formatCid(cid), Size: String(dagBytes) }
   }
+}
+
+/** The path that the client has sent for this entry. */
+function sentPath(path: string): string {
+  return UNNAMED_FILE.test(path) ? '' : path.replace(UNNAMED_FOLDER, '')
 }
 
 /** Returns the path as the name of the pin, unless this name has settings: it may belong to another folder. */
 async function nameFromPath(path: string, { cluster, owner, signal }: CommandCall<'add'>): Promise<string> {
-  if (UNNAMED_FILE.test(path) || path === '') return ''
+  if (sentPath(path) === '') return ''
 
   const name = path.toWellFormed()
   await using view = await cluster.state({ consistency: 'linearizable', signal })

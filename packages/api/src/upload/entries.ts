@@ -16,25 +16,28 @@ const MAX_DIRECTORIES = 1_000_000
  * Yields an entry for each part, and for each directory above it.
  *
  * @param unnamed - gives the path for the first, second, … part without a name. Without it, such a part is refused.
+ *   As in Kubo, a directory without a name contains all later parts.
  * @throws {InvalidRequestError} when a path is unsafe or conflicts with another path, or there are too many
  *   directories.
  */
 export async function* entriesFromParts(
   parts: AsyncIterable<Part>,
-  unnamed?: (number: number) => string,
+  unnamed?: (number: number, isDirectory: boolean) => string,
 ): AsyncGenerator<AddEntry> {
   const directories = new Set<string>()
   const files = new Set<string>()
   let unnamedCount = 0
+  let prefix = ''
 
   for await (const { headers, body: content } of parts) {
     const head = parsePartHead(headers)
     const { fileName, type, attributes } = head
+    const isDirectory = type === 'application/x-directory'
     const needsName = !fileName && unnamed !== undefined
     if (needsName) unnamedCount += 1
-    const path = needsName ? unnamed(unnamedCount) : pathOf(fileName)
+    const path = needsName ? unnamed(unnamedCount, isDirectory) : `${prefix}${pathOf(fileName)}`
+    if (needsName && isDirectory && path !== '') prefix = `${path}/`
 
-    const isDirectory = type === 'application/x-directory'
     const parents = parentsOf(path)
     for (const directory of isDirectory ? [...parents, path] : parents) {
       if (directories.has(directory)) continue
