@@ -38,4 +38,4 @@ for (const [name, value] of Object.entries(values)) {
 }
 JS
 node compare.mjs | tee output
-sed -n 's/^#   //p' "$module/../../findings/dag-json-differs-from-kubo.sh" | diff - output
+sed -n 's/^#   //p' "$module/../../../findings/dag-json-differs-from-kubo.sh" | diff - output

@@ -24,4 +24,4 @@ empty=$(printf '' | ./ipfs add --quieter --cid-version=1)
   echo "empty file as text: $(./ipfs dag stat "$empty" | grep Ratio)"
   echo "empty file as JSON: $(./ipfs dag stat --encoding=json "$empty" 2>&1 | grep Error)"
 } | tee output
-sed -n 's/^#   //p' "$module/../../findings/kubo-dag-stat-of-empty-block.sh" | diff - output
+sed -n 's/^#   //p' "$module/../../../findings/kubo-dag-stat-of-empty-block.sh" | diff - output

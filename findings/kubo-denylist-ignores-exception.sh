@@ -28,4 +28,4 @@ for path in docs.txt docs/open.txt; do
   status=$(curl -s -o /dev/null -w '%{http_code}' "$(cat repo/gateway)$root/$path")
   echo "$path: cat prints $(./ipfs cat "$root/$path"), the gateway responds with $status"
 done | tee output
-sed -n 's/^#   //p' "$module/../../findings/kubo-denylist-ignores-exception.sh" | diff - output
+sed -n 's/^#   //p' "$module/../../../findings/kubo-denylist-ignores-exception.sh" | diff - output

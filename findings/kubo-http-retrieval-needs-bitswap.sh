@@ -42,4 +42,4 @@ for enabled in true false; do
   wait $daemon || true
   daemon=''
 done
-sed -n 's/^#   //p' "$module/../../findings/kubo-http-retrieval-needs-bitswap.sh" | diff - output
+sed -n 's/^#   //p' "$module/../../../findings/kubo-http-retrieval-needs-bitswap.sh" | diff - output

@@ -30,4 +30,4 @@ leaf=$(find repo/blocks -name '*.data' -size +200k)
   ! ./ipfs pin add "$cid" >/dev/null 2>&1 && ! ./ipfs pin ls --type recursive 2>/dev/null | grep -q "$cid" &&
     echo 'deleted leaf: pin add fails, and the pin is gone'
 } | tee output
-sed -n 's/^#   //p' "$module/../../findings/kubo-misses-damage.sh" | diff - output
+sed -n 's/^#   //p' "$module/../../../findings/kubo-misses-damage.sh" | diff - output

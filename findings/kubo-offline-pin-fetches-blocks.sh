@@ -40,4 +40,4 @@ stored() { ./ipfs --offline block stat "$file" >/dev/null 2>&1 && echo stored ||
   echo "root stored: $(pin)"
   echo "file after the pin: $(stored)"
 } | tee output
-sed -n 's/^#   //p' "$module/../../findings/kubo-offline-pin-fetches-blocks.sh" | diff - output
+sed -n 's/^#   //p' "$module/../../../findings/kubo-offline-pin-fetches-blocks.sh" | diff - output

@@ -58,4 +58,4 @@ export IPFS_PATH="$folder/repo" IPFS_TELEMETRY=off
 daemon=$!
 until grep -q 'Daemon is ready' daemon.log; do kill -0 "$daemon"; sleep 1; done
 cargo run --quiet "$(cat repo/api)" | sed 's/: .*\(missing field `[A-Za-z]*`\).*/: \1/' | tee -a output
-sed -n 's/^#   //p' "$module/../../findings/rust-ipfs-api-differs-from-kubo.sh" | diff - output
+sed -n 's/^#   //p' "$module/../../../findings/rust-ipfs-api-differs-from-kubo.sh" | diff - output
