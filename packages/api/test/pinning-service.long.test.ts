@@ -2,9 +2,10 @@
 import type { RequestResult } from '@pinset/endpoints'
 import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 import { Readable } from 'node:stream'
+import { buffer } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
 
-import { cidOf, cidText, json, send, startPeer, until } from '../../../test/support/peers/index.ts'
+import { cidOf, cidText, type InProcessPeer, json, send, startPeer, until } from '../../../test/support/peers/index.ts'
 import { override, recordCalls } from '../../../test/support/peers/overrides.ts'
 import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 
@@ -199,7 +200,7 @@ describe('Pinning Service API: lists', () => {
     expect(await list({ limit: '1' })).toMatchObject({ count: 25, results: [{ pin: { name: '24' } }] })
   })
 
-  it.each([1, 2, 3, 4, 10])('never end a page of %i inside one millisecond', async (limit) => {
+  it.each([1, 2, 3, 4, 10])('have exact pages of %i, although requests have the same date', async (limit) => {
     const times = [9, 8, 8, 7, 7, 7, 7, 7, 6, 5, 5, 1, 1, 1]
     for (const [at, createdMs] of times.entries()) {
       await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf(`${at}`), name: `${at}`, createdMs })
@@ -208,23 +209,49 @@ describe('Pinning Service API: lists', () => {
     for (let before = {}; seen.length < times.length;) {
       const { count, results } = await list({ ...before, limit: String(limit) })
       expect(count).toBe(times.length - seen.length)
-      expect(results.length <= limit || results[0]?.created === results.at(-1)?.created).toBe(true)
+      expect(results).toHaveLength(Math.min(limit, count))
       seen.push(...results.map(({ pin }) => pin.name))
       before = { before: results.at(-1)?.created }
     }
     expect(new Set(seen).size).toBe(times.length)
   })
 
-  it('fail if a client would miss requests, because too many have one time', { timeout: 120_000 }, async () => {
+  it('page through an import of one date, also in a search for its name', { timeout: 120_000 }, async () => {
     await using peer = await startPeer()
-    const cids = await Promise.all(Array.from({ length: 10_001 }, (_, at) => cidOf(`${at}`)))
-    const requests = cids.map((cid) => ({ ...DEFAULT_PIN_OPTIONS, cid, createdMs: 5, visibility: 'private' }))
-    await Array.fromAsync(peer.cluster.pinMany(Readable.from(requests)))
-    const ask = (query: string) => peer.ask('root', `GET /pins?status=${ANY_STATUS}${query}`, { api: 'pinningService' })
+    const cids = await Promise.all(Array.from({ length: 10_500 }, (_, at) => cidOf(`${at}`)))
+    const options = { ...DEFAULT_PIN_OPTIONS, name: 'photo', createdMs: 5, visibility: 'private' }
+    await Array.fromAsync(peer.cluster.pinMany(Readable.from(cids.map((cid) => ({ ...options, cid })))))
 
-    const { status, text } = await ask('')
-    expect([status, text.slice(0, 500)]).toEqual([409, expect.stringContaining('GET /requests')])
-    expect(json(await ask(`&cid=${firstCid}`))).toMatchObject({ count: 1 })
+    for (const search of ['', '&name=photo']) {
+      const seen: RequestResult[] = []
+      while (seen.length < cids.length) {
+        const query = `status=${ANY_STATUS}&limit=1000&before=${seen.at(-1)?.created ?? ''}${search}`
+        const page = json(await peer.ask('root', `GET /pins?${query}`, { api: 'pinningService' })) as unknown as Page
+        const left = cids.length - seen.length
+        expect([page.count, page.results.length]).toEqual([left, Math.min(left, 1000)])
+        seen.push(...page.results)
+      }
+      expect(new Set(seen.map(({ pin }) => String(pin.cid))).size).toBe(cids.length)
+      expect(new Set(seen.map(({ created }) => created)).size).toBe(cids.length)
+    }
+  })
+
+  it('have the same times after a restore, and give none of them to a later import', async () => {
+    const pinAll = async ({ cluster: target }: InProcessPeer, texts: readonly string[]): Promise<void> => {
+      const options = { ...DEFAULT_PIN_OPTIONS, createdMs: 5, visibility: 'private' }
+      const requests = await Promise.all(texts.map(async (text) => ({ ...options, cid: await cidOf(text) })))
+      await Array.fromAsync(target.pinMany(Readable.from(requests)))
+    }
+    const timesOf = async (peer: InProcessPeer): Promise<unknown[]> => {
+      const response = await peer.ask('root', `GET /pins?status=${ANY_STATUS}`, { api: 'pinningService' })
+      return (json(response) as unknown as Page).results.map(({ pin, created }) => [pin.cid, Date.parse(created)])
+    }
+
+    await using old = await startPeer()
+    await pinAll(old, ['0', '1', '2'])
+    await using restored = await startPeer({ backup: await buffer(old.cluster.backup()), tokens: old.tokens })
+    await pinAll(restored, ['3'])
+    expect(await timesOf(restored)).toEqual([[cids[3], 8], ...(await timesOf(old))])
   })
 
   it('compare times that have nanoseconds', async () => {

@@ -27,6 +27,11 @@ export function requestIdOf({ cid, owner, name, createdMs }: IndexedRequest): Pi
   return `${cidText(cid)}-${digest.slice(0, 16)}`
 }
 
+/** Returns the time that no other request of this owner has, in Unix milliseconds. It is `createdMs` or later. */
+export function uniqueTimeOf({ createdMs, uniqueOffsetMs = 0 }: IndexedRequest): number {
+  return createdMs + uniqueOffsetMs
+}
+
 /** Returns the CID in the id of a request, or null if the text is not such an id. */
 export function cidOfRequestId(id: string): CID | null {
   const text = REQUEST_ID.exec(id)?.[1]

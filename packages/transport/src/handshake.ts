@@ -14,7 +14,7 @@ import { createFrameStream, type ProtocolContext } from './protocol-context.ts'
  * Earlier drafts of the formats have version 1. Their peers read the same log entries in other ways, so they cannot
  * join.
  */
-const PROTOCOL_VERSION = 2
+const PROTOCOL_VERSION = 3
 
 export interface Side {
   readonly peer: PeerId

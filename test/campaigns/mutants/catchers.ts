@@ -58,6 +58,7 @@ export const catchers: readonly Catcher[] = [
     '/pin-requests',
     '/pin-lists',
     '/pin-index',
+    '/unique-times',
     '/expiry',
     '/codec/',
   ]),

@@ -83,6 +83,13 @@ export const requestMutants: readonly Mutant[] = [
     harm: 'Versions of the same millisecond have no order.',
   },
   {
+    id: 'q-unique-time-is-not-taken',
+    file: `${machine}/pin-table.ts`,
+    find: 'if (freeTime !== undefined) this.#times.take(',
+    replace: 'if (false) this.#times.take(',
+    harm: 'A client of the Pinning Service API misses imported pins.',
+  },
+  {
     id: 'q-direct-wins',
     file: merge,
     find: "earlier.mode === 'recursive' ? 'recursive' : later.mode",

@@ -12,7 +12,7 @@ import {
   type ReadOptions,
   type StoredRequest,
 } from '@pinset/interface'
-import { attempt, cidOfRequestId, findRequests, requestIdOf } from '@pinset/model'
+import { attempt, cidOfRequestId, findRequests, requestIdOf, uniqueTimeOf } from '@pinset/model'
 import { publicOrigins } from '@pinset/sources'
 
 import { type Call, type Handlers, json } from '../endpoint.ts'
@@ -113,7 +113,7 @@ function resultOf(request: StoredRequest, info: GlobalPinInfo): RequestResult {
   return {
     requestid: requestIdOf(request),
     status: statusOf(info),
-    created: new Date(request.createdMs).toISOString(),
+    created: new Date(uniqueTimeOf(request)).toISOString(),
     pin: { cid, name, origins, meta },
     delegates: delegatesOf(info),
     info: { status_details: detailsOf(info), ...(info.bytes !== undefined && { dag_size: String(info.bytes) }) },

@@ -2,12 +2,12 @@
  * Lists and counts requests. The count comes from the counter of the owner, less the requests that do not fit. So a
  * list without a search reads only its page, and the unfinished pins if their status matters.
  *
- * A client asks for the next page with the time of the last request, in milliseconds. So a page never ends inside one
- * millisecond.
+ * A client asks for the next page with the time of the last request. So all times here are the unique times of the
+ * requests.
  */
 import type { PINNING_SERVICE, QueryOf, RequestStatus } from '@pinset/endpoints'
-import { type Cluster, type IndexedRequest, type PeerInfo, type PinsetView, RefusedError } from '@pinset/interface'
-import { cidText, findRequests, inBatches, parseCid, requestIdOf } from '@pinset/model'
+import type { Cluster, IndexedRequest, PeerInfo, PinsetView } from '@pinset/interface'
+import { cidText, findRequests, inBatches, parseCid, requestIdOf, take, uniqueTimeOf } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 import { hash } from 'node:crypto'
 
@@ -49,8 +49,9 @@ const ALL_STATUSES: readonly RequestStatus[] = ['queued', 'pinning', 'pinned', '
 const ALL_FINISHED: Unfinished = { statuses: new Map(), silent: new Set() }
 const DEFAULT_LIMIT = 10
 const DEFAULT_STATUS: readonly RequestStatus[] = ['pinned']
-/** A page is longer than its limit if all its requests have the same time, but not longer than this. */
-const MAX_PAGE_SIZE = 10_000
+/** A search for a name with more versions reads the index of the owner. */
+const MAX_SORTED_VERSIONS = 5000
+const MAX_CACHED_REQUESTS = 10_000
 /** Members report the status of this many pins at a time. */
 const PINS_PER_STATUS_READ = 128
 const MAX_COUNTS = 1000
@@ -65,7 +66,7 @@ export class RequestLister {
   /** Lists of pinned requests that had to read many unfinished pins, by their query and `situationKey`. */
   readonly #lists = new LRUCache<string, RequestList>({
     ttl: SITUATION_MS,
-    maxSize: MAX_PAGE_SIZE,
+    maxSize: MAX_CACHED_REQUESTS,
     sizeCalculation: ({ page }) => page.length + 1,
   })
   readonly #whole: Cluster
@@ -78,11 +79,7 @@ export class RequestLister {
     this.#whole = whole
   }
 
-  /**
-   * Returns one page of the requests that fit the query, the newest first, and the number of all that fit.
-   *
-   * @throws {RefusedError} when the requests of one millisecond do not fit into a page.
-   */
+  /** Returns one page of the requests that fit the query, the newest first, and the number of all that fit. */
   async list(cluster: Cluster, view: PinsetView, options: ListOptions): Promise<RequestList> {
     const { owner, query, signal } = options
     const { status = DEFAULT_STATUS } = query
@@ -133,17 +130,9 @@ export class RequestLister {
     const hasCounter = isEnough && !isSearch && status.includes('pinned')
     const countdown = hasCounter ? countDown(view, options, exceptions, total) : undefined
 
-    const { count, page, next } = await readPage(requests, { limit, known, countdown })
-    // The requests with the same time as `next` move to the next page.
-    const split = page.findIndex(({ createdMs }) => createdMs === next?.createdMs)
-    if (split === 0) {
-      throw new RefusedError(
-        `more than ${MAX_PAGE_SIZE} requests have the same date, so this API cannot list them all; ask for a name or a CID, or use GET /requests of the REST API`,
-      )
-    }
-    if (split > 0) page.length = split
-
-    if (next !== undefined) this.#counts.set(keyOf(page.at(-1)?.createdMs), count - page.length)
+    const { count, page } = await readPage(requests, { limit, known, countdown })
+    const last = page.at(-1)
+    if (last !== undefined && count > page.length) this.#counts.set(keyOf(uniqueTimeOf(last)), count - page.length)
     return { count, page }
   }
 
@@ -165,28 +154,27 @@ interface PageOptions {
   readonly countdown: AsyncGenerator<undefined, number> | undefined
 }
 
-/** Returns the first page, the request after it, and the number of all requests. Reads no more than that needs. */
+/** Returns the first page, and the number of all requests. Reads no more than that needs. */
 async function readPage(
   requests: AsyncIterable<IndexedRequest>,
   { limit, known, countdown }: PageOptions,
-): Promise<{ count: number; page: IndexedRequest[]; next: IndexedRequest | undefined }> {
+): Promise<RequestList> {
   const page: IndexedRequest[] = []
-  let next: IndexedRequest | undefined
   let count = 0
 
   try {
     for await (const request of requests) {
       count += 1
-      const maxLength = request.createdMs === page[0]?.createdMs ? MAX_PAGE_SIZE : limit
-      if (page.length < maxLength) page.push(request)
-      else next ??= request
-      if (next === undefined) continue
+      if (count <= limit) {
+        page.push(request)
+        continue
+      }
 
       // Count up and down in turns, because either way may be shorter.
       const total = known ?? (await countdown?.next())?.value
-      if (total !== undefined) return { count: Math.max(count, total), page, next }
+      if (total !== undefined) return { count: Math.max(count, total), page }
     }
-    return { count, page, next }
+    return { count, page }
   } finally {
     await countdown?.return(0)
   }
@@ -252,8 +240,8 @@ async function* unfinishedRequests(
     signal.throwIfAborted()
     const records = await view.find(some.map((cid) => parseCid(cid)))
     for (const request of records.flatMap((record) => record?.requests ?? [])) {
-      const { cid, name, createdMs, successor } = request
-      if (request.owner === owner && successor === undefined) yield { cid, name, owner, createdMs }
+      const { cid, name, createdMs, uniqueOffsetMs, successor } = request
+      if (request.owner === owner && successor === undefined) yield { cid, name, owner, createdMs, uniqueOffsetMs }
     }
   }
 }
@@ -289,8 +277,8 @@ async function* byIndex(
   const { before = Infinity, after = -Infinity } = query
   const hasName = nameFilter(query)
   for await (const request of await candidates(view, options, exceptions)) {
-    const { createdMs } = request
-    if (createdMs >= before || createdMs <= after || !hasName(request.name)) continue
+    const timeMs = uniqueTimeOf(request)
+    if (timeMs >= before || timeMs <= after || !hasName(request.name)) continue
     if (isListed(request, query, exceptions)) yield request
   }
 }
@@ -306,19 +294,29 @@ async function candidates(
   if (cid !== undefined) {
     const records = await view.find([...new Map(cid.map((each) => [each.toString(), each])).values()])
     const requests = records.flatMap((record) => record?.requests ?? [])
-    return requests.filter((request) => request.owner === owner).toSorted((a, b) => b.createdMs - a.createdMs)
+    return requests.filter((request) => request.owner === owner).sort(newestFirst)
   }
   if (exceptions.statuses !== null && !status.includes('pinned')) {
     const requests = await Array.fromAsync(unfinishedRequests(view, options, exceptions, status))
-    return requests.sort((a, b) => b.createdMs - a.createdMs || Buffer.from(a.name).compare(Buffer.from(b.name)))
+    return requests.sort(newestFirst)
   }
 
   const beforeMs = before === undefined ? undefined : Math.ceil(before)
   if (name !== undefined && match === 'exact') {
-    return view.requests({ by: 'name', owner, name, beforeMs }, { signal })
+    // The index of names has only the creation times, which are never later than the unique times.
+    const named = view.requests({ by: 'name', owner, name, beforeMs }, { signal })
+    const versions = await Array.fromAsync(take(named, MAX_SORTED_VERSIONS + 1))
+    if (versions.length <= MAX_SORTED_VERSIONS) {
+      return (await findRequests(view, versions)).map(({ request }) => request).sort(newestFirst)
+    }
   }
+
   const afterMs = after === undefined ? undefined : Math.floor(after)
   return view.requests({ by: 'owner', owner, beforeMs, afterMs }, { signal })
+}
+
+function newestFirst(a: IndexedRequest, b: IndexedRequest): number {
+  return uniqueTimeOf(b) - uniqueTimeOf(a)
 }
 
 /** The requests with the wanted meta data and status, which only the pins and the peers know. */

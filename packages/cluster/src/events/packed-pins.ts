@@ -11,7 +11,8 @@ interface Model {
   readonly request: StoredRequest
 }
 
-export interface PackedPin extends Pick<StoredRequest, 'createdMs' | 'name'>, Pick<Pin, 'placement'> {
+export interface PackedPin
+  extends Pick<StoredRequest, 'createdMs' | 'name' | 'uniqueOffsetMs'>, Pick<Pin, 'placement'> {
   readonly kind: 'packed'
   readonly model: Model
   readonly key: string
@@ -36,9 +37,20 @@ export class PinPacker {
     }
 
     const { revision, more = false } = event
-    const { cid, name, createdMs } = request
+    const { cid, name, createdMs, uniqueOffsetMs } = request
     const { placement, bytes } = event.pin
-    return { kind: 'packed', model, key: cidKey(cid), revision, more, name, createdMs, placement, bytes }
+    return {
+      kind: 'packed',
+      model,
+      key: cidKey(cid),
+      revision,
+      more,
+      name,
+      createdMs,
+      uniqueOffsetMs,
+      placement,
+      bytes,
+    }
   }
 }
 
@@ -46,10 +58,10 @@ export class PinPacker {
 export function unpack(packed: ClusterEvent | PackedPin): ClusterEvent {
   if (packed.kind !== 'packed') return packed
 
-  const { model, key, revision, more, name, createdMs, placement, bytes } = packed
+  const { model, key, revision, more, name, createdMs, uniqueOffsetMs, placement, bytes } = packed
   const { more: _, ...event } = model.event
   const cid = cidFromBytes(Buffer.from(key, 'latin1'))
-  const requests = [{ ...model.request, cid, name, createdMs }]
+  const requests = [{ ...model.request, cid, name, createdMs, uniqueOffsetMs }]
   const pin = mergeRequests(requests, { placement, ...(bytes !== undefined && { bytes }) })
   return { ...event, revision, pin, requests, ...(more && { more }) }
 }

@@ -46,7 +46,7 @@ import { storedRefusal } from './refusals.ts'
  * A request in a command. With `createdMs` 0, the machine chooses the time. Until the leader has chosen the
  * allocations, they are the holders.
  */
-export interface LoggedRequest extends Omit<StoredRequest, 'bytes' | 'isForeign'> {
+export interface LoggedRequest extends Omit<StoredRequest, 'bytes' | 'isForeign' | 'uniqueOffsetMs'> {
   readonly allocations: readonly PeerId[]
   readonly bytes?: number | undefined
 }
@@ -106,7 +106,7 @@ export const size = optional(field.int({ max: 2 ** 48 }))
 const isForeign = optional(z.boolean())
 const namedRequest = requestOptions.extend({ name, createdMs: timeMs, version: field.int() })
 /** A request without its CID, as in the row of its pin. */
-export const rowRequest = namedRequest.extend({ isForeign })
+export const rowRequest = namedRequest.extend({ isForeign, uniqueOffsetMs: optional(field.int({ min: 1 })) })
 const loggedRequest = namedRequest.extend({ cid, allocations, bytes: size })
 const listedPin = options.extend({ cid, name, allocations, shards: cids, timestampMs: timeMs, bytes: size, isForeign })
 const wholePin = field.mapped(listedPin, {

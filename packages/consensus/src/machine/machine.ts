@@ -20,6 +20,7 @@ import { SETTINGS } from './name-table.ts'
 import { OWNERS } from './owner-table.ts'
 import { PINS } from './pin-table.ts'
 import { TOTALS } from './totals.ts'
+import { UNIQUE_TIMES } from './unique-times.ts'
 
 /**
  * A program's own rule for pins. It runs on the leader before the log, for each new or changed pin request. So give the
@@ -41,7 +42,18 @@ interface PinsetMachineOptions {
   readonly onChange?: (change: AppliedChange) => void
 }
 
-const TABLES = [PINS, DEFAULTS, TOTALS, NAMES, LISTED_NAMES, SETTINGS, OWNERS, ALLOCATIONS, ...PIN_KEYS.tables]
+const TABLES = [
+  PINS,
+  DEFAULTS,
+  TOTALS,
+  NAMES,
+  LISTED_NAMES,
+  SETTINGS,
+  OWNERS,
+  ALLOCATIONS,
+  UNIQUE_TIMES,
+  ...PIN_KEYS.tables,
+]
 
 /** @throws {TypeError} when two extensions or two tables have the same name. */
 export function createPinsetMachine(options: PinsetMachineOptions = {}): TunedMachine<PinsetCommand, CommandOutcome> {

@@ -48,7 +48,7 @@ const UNUSED: OwnerRow = Object.freeze({
   metadataBytes: 0,
   sharedBytes: 0,
 })
-/** How far creation times may run ahead of the leader's clock to stay unique. */
+/** How far creation times may run ahead of the leader's clock to keep the order of the requests. */
 const MAX_AHEAD_MS = 10_000
 /** This much metadata of each request is free. So content as large as a quota fits with the usual options. */
 const FREE_METADATA_BYTES = 500

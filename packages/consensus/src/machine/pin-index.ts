@@ -17,7 +17,7 @@ const TIME_BYTES = 8
  * Joins the parts of a key. A text ends with the character 0, which no name contains. The keys are:
  *
  * - `due`: expiry, CID
- * - `owner`: owner, age, name, CID
+ * - `owner`: owner, age of the unique time, `uniqueOffsetMs`, name, CID
  * - `name`: name, owner, age, CID
  * - `successor`: successor, then as `name`
  *
@@ -69,7 +69,7 @@ export function requestRangeOf(select: RequestSelection): IndexRange {
   return {
     index: 'owner',
     prefix: keyOf(owner),
-    // No name begins with the byte 255.
+    // No offset begins with the byte 255.
     ...(beforeMs !== undefined && { after: keyOf(owner, ageOf(beforeMs), Uint8Array.of(255)) }),
     ...(afterMs !== undefined && { before: keyOf(owner, ageOf(afterMs)) }),
   }
@@ -87,10 +87,16 @@ export function requestOfKey(bytes: Uint8Array, by: RequestSelection['by']): Ind
   const successor = by === 'successor' ? { successor: text() } : {}
   const first = by === 'owner' ? undefined : text()
   const owner = text()
-  const createdMs = LATEST_MS - key.readDoubleBE(at)
+  const timeMs = LATEST_MS - key.readDoubleBE(at)
   at += TIME_BYTES
-  const name = first ?? text()
-  return { ...successor, name, owner, createdMs, cid: cidFromBytes(key.subarray(at)) }
+  if (first !== undefined) {
+    return { ...successor, name: first, owner, createdMs: timeMs, cid: cidFromBytes(key.subarray(at)) }
+  }
+
+  const uniqueOffsetMs = key.readDoubleBE(at)
+  at += TIME_BYTES
+  const request = { name: text(), owner, createdMs: timeMs - uniqueOffsetMs, cid: cidFromBytes(key.subarray(at)) }
+  return uniqueOffsetMs === 0 ? request : { ...request, uniqueOffsetMs }
 }
 
 export function dueRangeOf(beforeMs: number): IndexRange {
@@ -104,9 +110,9 @@ export function cidOfDueKey(key: Uint8Array): CID {
 export function listIndexKeys({ requests }: Pick<PinRow, 'requests'>): readonly IndexKey[] {
   const keys: IndexKey[] = []
   let dueMs = Infinity
-  for (const { cid, owner, name, createdMs, expireAtMs, successor } of requests) {
+  for (const { cid, owner, name, createdMs, uniqueOffsetMs = 0, expireAtMs, successor } of requests) {
     const age = LATEST_MS - createdMs
-    keys.push({ index: 'owner', key: keyOf(owner, age, name, cid.bytes) })
+    keys.push({ index: 'owner', key: keyOf(owner, age - uniqueOffsetMs, uniqueOffsetMs, name, cid.bytes) })
     if (name !== UNNAMED) keys.push({ index: 'name', key: keyOf(name, owner, age, cid.bytes) })
     if (successor !== undefined) keys.push({ index: 'successor', key: keyOf(successor, name, owner, age, cid.bytes) })
     dueMs = Math.min(dueMs, expireAtMs ?? Infinity)

@@ -47,7 +47,7 @@ export function replacedBy(given: IndexedRequest, row: PinRow | undefined): Stor
 /** The request to store. Without a visibility, it has that of the pin, so it never publishes anything. */
 export function requestToStore(
   given: LoggedRequest,
-  createdMs: number,
+  { createdMs, uniqueOffsetMs }: Pick<StoredRequest, 'createdMs' | 'uniqueOffsetMs'>,
   row: PinRow | undefined,
   replaced: StoredRequest | undefined,
 ): StoredRequest {
@@ -63,7 +63,7 @@ export function requestToStore(
   // oxfmt-ignore
   return {
     cid, name, mode, replicationFactorMin, replicationFactorMax, userAllocations, expireAtMs, metadata, pinUpdate, origins,
-    visibility, isForeign, owner, createdMs, successor,
+    visibility, isForeign, owner, createdMs, uniqueOffsetMs, successor,
     causedByKeep: successor === undefined ? undefined : given.causedByKeep,
     version: given.version || kept.version,
     isPartial: given.isPartial || kept.isPartial,

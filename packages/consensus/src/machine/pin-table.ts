@@ -27,6 +27,7 @@ import { type PinRow, recordOfRow, replacedBy, requestToStore, selectedBy } from
 import { withoutRequests, withProvenance, withRequest, withShards, withUpdate } from './pin-row.ts'
 import { chooseShards, planShardChanges, type ShardChange } from './shard-rows.ts'
 import { countPin, noteShardChange } from './totals.ts'
+import { UniqueTimes } from './unique-times.ts'
 import { VersionCounter } from './version-counter.ts'
 
 /** By the bytes of the CID. So CIDv0 and CIDv1 of the same content are different pins. */
@@ -51,6 +52,7 @@ export class PinWriter {
   readonly #command: PinsetCommand
   readonly #context: ApplyContext
   readonly #onChange: (change: AppliedChange) => void
+  readonly #times: UniqueTimes
   /** All new requests of one owner in one command get the same creation time. */
   readonly #createdMs = new Map<string, number>()
 
@@ -58,6 +60,7 @@ export class PinWriter {
     this.#command = command
     this.#context = context
     this.#onChange = onChange
+    this.#times = new UniqueTimes(context.rows)
     this.names = new NameWriter(command, context, new VersionCounter(context, (cid) => this.get(cid)))
   }
 
@@ -74,7 +77,10 @@ export class PinWriter {
     const requestFailure = findFailure(REQUEST_CHECKS, incoming)
     if (requestFailure !== undefined) return requestFailure
 
-    const request = requestToStore(given, replaced?.createdMs ?? this.#creationTime(given, row), row, replaced)
+    const createdMs = replaced?.createdMs ?? this.#creationTime(given, row)
+    const freeTime = replaced === undefined ? this.#times.find(given.owner, createdMs) : undefined
+    const uniqueOffsetMs = freeTime === undefined ? replaced?.uniqueOffsetMs : freeTime.timeMs - createdMs || undefined
+    const request = requestToStore(given, { createdMs, uniqueOffsetMs }, row, replaced)
     const before = row && recordOfRow(row)
     const shards = chooseShards(row?.shards, placed, { isUpload })
     const next = this.#withIndexes(row, withRequest(row, request, replaced, given), shards)
@@ -94,6 +100,7 @@ export class PinWriter {
     this.#writeShards(shardChanges)
     this.#write(given.cid, next, before, after, [request.owner])
     this.names.recordPut(request, replaced)
+    if (freeTime !== undefined) this.#times.take(freeTime)
     return pinned(after, request, true)
   }
 
@@ -116,6 +123,7 @@ export class PinWriter {
     this.#write(removal.cid, next, before, after, [...new Set(removed.map(({ owner }) => owner))])
     for (const request of removed) {
       this.names.recordRemoval(request)
+      this.#times.release(request)
       this.removed.push({ ...request, bytes: request.mode === before.pin.mode ? row.bytes : undefined })
     }
     return { kind: 'unpinned', pin: mergeRequests(removed, before.pin) }

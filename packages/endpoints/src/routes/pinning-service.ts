@@ -32,7 +32,7 @@ const RESULT = format(
   z.object({
     requestid: text,
     status: z.enum(REQUEST_STATUSES),
-    /** A time with milliseconds. Only requests from an import, or from one upload, may have the same. */
+    /** A time with milliseconds. No two requests of an owner have the same. */
     created: text,
     pin: WANTED_PIN.schema,
     /** Addresses of the IPFS nodes that will hold the pin. The client connects to them to send its content. */

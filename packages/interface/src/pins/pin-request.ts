@@ -79,6 +79,11 @@ export interface StoredRequest extends PinRequest {
    * pins, or from more than 1,000 requests per second for a long time.
    */
   readonly createdMs: number
+  /**
+   * The _unique time_ of the request is this much later than `createdMs`. Missing: 0. No other request of the owner has
+   * this time, so clients can paginate by it. It never changes, but an export does not have it.
+   */
+  readonly uniqueOffsetMs?: number | undefined
   /** The number among the versions of its name, from 1, or `UNNUMBERED`. */
   readonly version: number
   readonly isPartial: boolean
@@ -132,13 +137,16 @@ export interface UnpinOptions extends UnpinWriteOptions {
 
 /**
  * The fields of a request that an index stores. They identify the request. Only a selection by successor returns
- * `successor`.
+ * `successor`, and only a selection by owner returns `uniqueOffsetMs`.
  */
-export type IndexedRequest = Pick<StoredRequest, 'cid' | 'owner' | 'name' | 'createdMs' | 'successor'>
+export type IndexedRequest = Pick<
+  StoredRequest,
+  'cid' | 'owner' | 'name' | 'createdMs' | 'successor' | 'uniqueOffsetMs'
+>
 
 /** Selects requests through an index. */
 export type RequestSelection =
-  /** The requests of one owner, the newest first. `beforeMs` and `afterMs` are exclusive limits for `createdMs`. */
+  /** The requests of one owner, the latest unique time first. `beforeMs` and `afterMs` are exclusive limits for it. */
   | {
       readonly by: 'owner'
       readonly owner: string

@@ -142,8 +142,16 @@ export async function* namedRequestsOf(
     if (key !== '' && key >= from) named.push({ request, key })
   }
 
-  named.sort((a, b) => Number(a.key > b.key) - Number(a.key < b.key))
+  named.sort((a, b) => compareTexts(a.key, b.key) || compareVersions(a.request, b.request))
   for (const { request } of named) yield request
+}
+
+function compareVersions(a: IndexedRequest, b: IndexedRequest): number {
+  return b.createdMs - a.createdMs || compareTexts(bytesKey(a.cid.bytes), bytesKey(b.cid.bytes))
+}
+
+function compareTexts(a: string, b: string): number {
+  return Number(a > b) - Number(a < b)
 }
 
 /** The versions of one name, or of all names, the newest first. */

@@ -132,6 +132,7 @@ export class PublicBlocks {
     const signal = this.#stopped
     await using view = await this.#components.consensus.state({ signal })
     const all = await Array.fromAsync(view.requests({ by: 'owner', owner: INTERNAL_OWNER }, { signal }))
+    all.sort((a, b) => b.createdMs - a.createdMs)
     const newest = new Map(all.toReversed().map((request) => [request.name, request]))
 
     const found = await findRequests(view, [...new Set([...newest.values(), ...all])].slice(0, WALK_LIMITS.maxPins))

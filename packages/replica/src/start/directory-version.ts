@@ -17,7 +17,7 @@ export const VERSION_FILE = 'version.json'
  * Version 1 has changed before the first release. A directory of an earlier draft is refused. Raise `PROTOCOL_VERSION`
  * of the transport with this number, so that its peers are refused too.
  */
-const DRAFT = 3
+const DRAFT = 4
 const versions = z.object({ formats: z.int(), machine: z.int(), draft: z.int().optional() })
 type Versions = z.output<typeof versions>
 

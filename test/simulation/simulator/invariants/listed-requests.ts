@@ -12,23 +12,41 @@ export function checkListed(
   listed: readonly IndexedRequest[],
   all: readonly StoredRequest[],
 ): void {
-  const textOf = ({ cid, owner, name, createdMs, successor }: IndexedRequest): string =>
-    JSON.stringify([cid.toString(), owner, name, createdMs, select.by === 'successor' && successor])
+  const timeOf = (request: IndexedRequest): number => (select.by === 'owner' ? uniqueTime(request) : request.createdMs)
+  const textOf = (request: IndexedRequest): string => {
+    const { cid, owner, name, createdMs, successor } = request
+    return JSON.stringify([
+      cid.toString(),
+      owner,
+      name,
+      createdMs,
+      timeOf(request),
+      select.by === 'successor' && successor,
+    ])
+  }
   const [has, must] = [listed, all.filter((request) => isSelected(request, select))].map((each) => each.map(textOf))
   const problem = (text: string): Violation => new Violation('indexes', `the list ${JSON.stringify(select)} ${text}`)
   if (has?.toSorted().join() !== must?.toSorted().join()) throw problem(`has ${has?.join()}, not ${must?.join()}`)
   const sorted = listed.toSorted((a, b) => {
     if (select.by === 'successor') return compare(a.successor, b.successor)
-    return (select.by === 'name' && (compare(a.name, b.name) || compare(a.owner, b.owner))) || b.createdMs - a.createdMs
+    return (select.by === 'name' && (compare(a.name, b.name) || compare(a.owner, b.owner))) || timeOf(b) - timeOf(a)
   })
   if (sorted.some((request, at) => request !== listed[at])) throw problem(`is out of order: ${has?.join()}`)
+  if (select.by === 'owner' && new Set(listed.map(timeOf)).size < listed.length) {
+    throw problem(`has a time twice: ${has?.join()}`)
+  }
 }
 
-function isSelected({ owner, name, createdMs, successor }: StoredRequest, select: RequestSelection): boolean {
+function uniqueTime({ createdMs, uniqueOffsetMs = 0 }: IndexedRequest): number {
+  return createdMs + uniqueOffsetMs
+}
+
+function isSelected(request: StoredRequest, select: RequestSelection): boolean {
+  const { owner, name, successor } = request
   if (select.by === 'successor') return successor !== undefined && successor === (select.successor ?? successor)
   if (owner !== (select.owner ?? owner)) return false
   if (select.by === 'name') return name !== '' && name === (select.name ?? name)
-  return createdMs < (select.beforeMs ?? Infinity) && createdMs > (select.afterMs ?? 0)
+  return uniqueTime(request) < (select.beforeMs ?? Infinity) && uniqueTime(request) > (select.afterMs ?? 0)
 }
 
 function compare(a = '', b = ''): number {
