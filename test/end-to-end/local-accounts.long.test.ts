@@ -3,7 +3,8 @@ import { REST, type RouteDefinition } from '@pinset/endpoints'
 import { lockDirectory } from '@pinset/storage'
 import { once } from 'node:events'
 import { rmSync, statSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:http'
+import { createServer, type IncomingMessage } from 'node:http'
+import { get } from 'node:https'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 
@@ -23,7 +24,17 @@ beforeAll(async () => {
 })
 afterAll(() => cluster[Symbol.asyncDispose]())
 
-async function statusOf(method: string, url: string, init: RequestInit = {}): Promise<number> {
+/** The certificates of these tests are self-signed. */
+async function statusWithTls(url: string): Promise<number | undefined> {
+  const [response] = (await once(get(url, { agent: false, rejectUnauthorized: false }), 'response')) as [
+    IncomingMessage,
+  ]
+  return response.resume().statusCode
+}
+
+async function statusOf(method: string, url: string, init: RequestInit = {}): Promise<number | undefined> {
+  if (method === 'GET' && url.startsWith('https:')) return await statusWithTls(url)
+
   const response = await fetch(url, { ...init, method })
   await response.body?.cancel()
   return response.status
@@ -118,6 +129,21 @@ describe('all listeners need a token', () => {
   it.each(['LISTEN', 'IPFS_PROXY', 'PINNING_SERVICE'])('if PINSET_API_%s is open', async (name) => {
     await expectAllClosed({ [`PINSET_API_${name}`]: '0.0.0.0:0' })
   })
+})
+
+it.skipIf(!hasTools('openssl'))('the REST API and the Pinning Service use a certificate also on loopback', async () => {
+  const pem = join(cluster.directory, 'tls.pem')
+  writeFileSync(pem, createCertificate())
+  const { port } = new URL(peer.runFile.api)
+  await peer.stop()
+  await peer.start({ PINSET_API_LISTEN: `127.0.0.1:${port}`, PINSET_API_TLS_CERT: pem, PINSET_API_TLS_KEY: pem })
+  const { ipfsProxy, pinningService = '' } = peer.runFile
+
+  expect(await statusWithTls(`https://127.0.0.1:${port}/id`)).toBe(200)
+  await expect(fetch(`http://127.0.0.1:${port}/id`)).rejects.toThrow('fetch failed')
+  expect(await statusWithTls(`${pinningService}/pins`)).toBe(200)
+  expect(await statusOf('POST', `${ipfsProxy}/api/v0/pin/ls`)).toBe(200)
+  await peer.must('users', 'ls')
 })
 
 describe('a program on the port of a crashed peer gets no token', () => {

@@ -90,7 +90,8 @@ describe('commands/config.ts', () => {
     const env = { PINSET_API_LISTEN: '0.0.0.0:9094' }
     expect((await config(['api.listen', '127.0.0.1:1'], { env })).stderr).toContain('PINSET_API_LISTEN wins')
     expect((await config(['api.tls.cert', 'cert.pem'])).stderr).toContain('api.tls.cert needs api.tls.key')
-    expect((await config(['api.tls.key', 'key.pem'])).stderr).toContain('api.tls.key has no effect')
+    await config(['api.tls.key', 'key.pem'])
+    expect((await config(['ipfs.authFile', 'secret'])).stderr).toContain('ipfs.authFile has no effect')
     await config(['api.listen', '0.0.0.0:9094'])
     await writeFile(join(directory, 'run.json'), JSON.stringify({ pid: process.pid, api: 'http://127.0.0.1:1' }))
     expect((await config(['name', 'bob'])).stderr).toMatch(/^Restart the peer .* `pinset up --data /u)

@@ -198,7 +198,7 @@ export const CONFIG = z.strictObject({
     tls: group({
       cert: setting(FILE, {
         about:
-          'Certificate (PEM) for the addresses that other machines reach, except `api.gateway`. The peer uses a renewed file within ten seconds.',
+          'Certificate (PEM) for `api.listen` and `api.pinningService`, and for `api.ipfsProxy` if other machines reach it. The peer uses a renewed file within ten seconds.',
         default: undefined,
         example: '/etc/pinset/fullchain.pem',
       }),

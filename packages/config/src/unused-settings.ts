@@ -20,11 +20,6 @@ const RULES: readonly Rule[] = [
   },
   { names: ['ipfs.authFile'], applies: ({ ipfs }) => ipfs.api === undefined, reason: 'ipfs.api is not set' },
   {
-    names: ['api.tls.cert', 'api.tls.key'],
-    applies: (config) => !hasOpenApi(config),
-    reason: 'only this machine can reach the APIs, and the public gateway has no TLS',
-  },
-  {
     names: ['api.hostNames'],
     applies: (config) => config.api.requireLogin || hasOpenApi(config),
     reason: 'every program needs a token (see api.requireLogin)',

@@ -44,7 +44,7 @@ describe('settings', () => {
   it.each([
     [{ ipfs: { api: 'http://kubo:5001', routing: [], storageMax: '1GB' } }, ['ipfs.routing']],
     [{ ipfs: { authFile: 'secret', routing: [] } }, ['ipfs.authFile']],
-    [{ api: { tls: { cert: 'a', key: 'b' }, hostNames: ['nas'] } }, ['api.tls.cert', 'api.tls.key']],
+    [{ api: { tls: { cert: 'a', key: 'b' }, hostNames: ['nas'] } }, []],
     [{ api: { tls: { cert: 'a', key: 'b' }, hostNames: ['nas'], listen: '0.0.0.0:1' } }, ['api.hostNames']],
     [{ api: { gateway: 'off', gatewayHosts: ['a.example'] } }, ['api.gatewayHosts']],
     [{ backups: { every: '1h', keep: 0 } }, ['backups.every']],

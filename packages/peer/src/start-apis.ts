@@ -69,7 +69,8 @@ export async function startApis(options: StartOptions): Promise<{ readonly api: 
 
   const start = async (name: UserApiName, address: string): Promise<string> => {
     const { host, port: wanted } = apiAddress(address)
-    const tls = findTlsFiles(options, host)
+    // The command `ipfs` and the proxy of IPFS Cluster use no TLS, so only other machines get it from the proxy.
+    const tls = name === 'ipfsProxy' && isLoopback(host) ? null : findTlsFiles(options)
     const url = await listenOn(options, name, wanted, (port) => create(name, { host, port, tls }))
     if (!isLoopback(host) && tls === null) {
       logger.warn(
@@ -84,7 +85,7 @@ export async function startApis(options: StartOptions): Promise<{ readonly api: 
   return {
     api,
     local: {
-      // The certificate is for other names than 127.0.0.1, so programs on this machine use a port without encryption.
+      // The certificate may be for other names than 127.0.0.1, so `pinset` on this machine uses a port without TLS.
       api: api.startsWith('https:') ? await startOne(create('api', { port: 0 }), owned) : api,
       ...(ipfsProxy === OFF ? {} : { ipfsProxy: await start('ipfsProxy', ipfsProxy) }),
       ...(pinningService === OFF ? {} : { pinningService: await start('pinningService', pinningService) }),
@@ -100,15 +101,15 @@ export async function startApis(options: StartOptions): Promise<{ readonly api: 
  */
 export async function startWaitingApi(wait: StartWait, options: ListenOptions): Promise<string> {
   const { host, port: wanted } = apiAddress(options.config.api.listen)
-  const tls = findTlsFiles(options, host)
+  const tls = findTlsFiles(options)
   const url = await listenOn(options, 'api', wanted, (port) => createWaitingApi(wait, { host, port, tls }))
   return tls === null ? url : await startOne(createWaitingApi(wait, { port: 0 }), options.owned)
 }
 
-/** The absolute paths of the certificate and its key. Null: this listener uses no TLS. */
-function findTlsFiles({ directory, config }: ListenOptions, host: string): { cert: string; key: string } | null {
+/** The absolute paths of the certificate and its key. Null: the peer has none. */
+function findTlsFiles({ directory, config }: ListenOptions): { cert: string; key: string } | null {
   const { cert, key } = config.api.tls
-  if (isLoopback(host) || cert === undefined || key === undefined) return null
+  if (cert === undefined || key === undefined) return null
   return { cert: resolve(directory.path, cert), key: resolve(directory.path, key) }
 }
 
