@@ -22,17 +22,28 @@ const WRONG: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     '~/new --allocations p0,nobody': 'nobody',
     '~/new --metadata a=1 --metadata b': 'key=value',
     '~/new --wait-timeout soon': 'soon',
+    '~/new --no-pin --expire-in 1h': '--no-pin',
+    '~/new --replication 1 --rmin 2': 'cannot be used with',
+    '~/new --no-pin --wait': 'needs a pin',
+    '~/new --no-wait --wait-timeout 1m': 'no effect',
+    '--format car ~/good.car --hash blake3': 'keeps its blocks',
+    '--format car ~/good.car --exclude a': 'keeps its blocks',
     '--format car ~/good.car ~/missing': 'missing',
     '--format car ~/good.car ~/text': 'CAR',
     ...(!isWindows && { '--dereference-symlinks ~/new ~/broken': 'broken' }),
   },
-  'pin add': { [`${CID} --wait --wait-limit many`]: 'many', [`${CID} --origin /nothing/p2p/x`]: 'nothing' },
+  'pin add': {
+    [`${CID} --wait --wait-limit many`]: 'many',
+    [`${CID} --wait-limit 1`]: 'without --wait',
+    [`${CID} --origin /nothing/p2p/x`]: 'nothing',
+  },
   'pin update': { 'site live/missing': 'missing', [`site ${CID} --if-newest what`]: 'what' },
   'pin set': { 'site --public --rmin 3 --rmax 2': 'do not fit', 'site@1 --public --keep 1': '--keep' },
   'pin rm': { 'site missing': 'missing' },
   rm: {
     [`site ${CID}`]: 'not pinned',
     'site live/index.html': 'as a whole',
+    'site --wait-timeout 1m': 'without --wait',
     'site --successor missing': 'missing',
     'site live --successor live': 'successor',
     'block site --successor top': 'first block',
@@ -49,6 +60,7 @@ const WRONG: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     'site --ipns --export-key ~/key --key ~/text': 'key',
     '--pinset --export-key ~/missing/key': 'cannot save the key',
     'site --ipns --domain no_host': 'not a domain',
+    'site --ipns --replace': 'without --domain',
     'site --domain a.test --domain no_host': 'not a domain',
     'site --domain b.test --domain LIVE.test': 'already serves',
     'site --ipns --domain live.test': 'already serves',
@@ -58,8 +70,11 @@ const WRONG: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     'live --export-key ~/missing/key': 'cannot save the key',
     'live --ipns --delete-key --domain missing.test': 'missing.test',
     'live --domain live.test --export-key ~/key': '--ipns',
+    'live --domain live.test --delete-key': '--ipns',
   },
-  follow: { 'http://127.0.0.1:1 --name friend --token-file ~/missing': '--token-file' },
+  follow: { 'http://127.0.0.1:1 --name friend --token-file ~/missing': '--token-file', '--keep 3': 'give a source' },
+  recover: { '--owner alice': '--owner needs' },
+  verify: { '--content --owner alice': '--owner needs' },
   unfollow: { missing: 'missing' },
   'deny add': { [`${CID} nonsense`]: 'nothing has changed', [`${CID} --file ~/missing`]: 'missing' },
   'deny rm': { [`${DENIED} nonsense`]: 'nothing has changed' },
@@ -75,6 +90,7 @@ const WRONG: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   'cluster transfer': { missing: 'missing' },
   'cluster restore': { '--force ~/text': 'not a backup' },
   'state import': {
+    '~/list --wait-timeout 1m': 'without --wait',
     '~/list --allocations nobody': 'nobody',
     '~/list --token-file ~/text': '--token-file',
     '--replace --yes ~/text': 'line',
@@ -91,7 +107,7 @@ const WRONG: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 const ONLY_READ =
   'cat,cluster status,completion,deny ls,diff,du,id,invitations ls,ls,peers ls,pin ls,status,users ls,users me,version,versions,watch'
 /** These commands take only switches, or only start a check or a repair. */
-const WITHOUT_VALUES = 'cluster new-secret,cluster recover,cluster resume,down,ipfs gc,leave,rebalance,recover,verify'
+const WITHOUT_VALUES = 'cluster new-secret,cluster recover,cluster resume,down,ipfs gc,leave,rebalance'
 
 let peer: InProcessPeer
 let home: string

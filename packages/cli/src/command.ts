@@ -14,8 +14,10 @@ export interface Parameter {
   readonly choices?: readonly string[]
   /** As a user would type it. */
   readonly default?: string
-  /** The flag that must not be given too. */
-  readonly conflicts?: string
+  /** The flags that must not be given too. */
+  readonly conflicts?: string | readonly string[]
+  /** The flag without which this option has no effect, such as `wait`. */
+  readonly needs?: string
   /** The values that other flags get. */
   readonly implies?: Readonly<Record<string, unknown>>
   readonly isHidden?: true

@@ -137,6 +137,7 @@ function addCommands(parent: Parser, commands: Readonly<Record<string, Command>>
       context.options = parser.optsWithGlobals()
       context.onClosedOutput = command.onClosedOutput ?? 'continue'
       checkNotEmpty(parser, context.options)
+      checkNeededFlags(parser, command.options)
 
       await run(context, ...(values as never[])).catch((error: unknown) => {
         if (command.isLocal !== true || !(error instanceof Error) || error instanceof DOMException) throw error
@@ -152,7 +153,7 @@ function listParameters(table: ParameterTable = {}): [syntax: string, Parameter]
 
 function toOption(syntax: string, parameter: Parameter): Option {
   const { about, conflicts = [], implies, isHidden = false } = parameter
-  const option = new Option(syntax, about).conflicts(conflicts).hideHelp(isHidden)
+  const option = new Option(syntax, about).conflicts([conflicts].flat()).hideHelp(isHidden)
   if (implies !== undefined) option.implies(implies)
   return withValues(option, parameter)
 }
@@ -165,6 +166,18 @@ function withValues<Target extends Argument | Option>(
   if (parse !== undefined) target.parseArg = parse as never
   if (usual !== undefined) target.default(parse?.(usual, undefined as never) ?? usual, parse && usual)
   return target
+}
+
+function checkNeededFlags(parser: Parser, table: ParameterTable | undefined): void {
+  const given = parser.opts()
+  for (const [syntax, { needs }] of listParameters(table)) {
+    if (needs === undefined || given[needs] !== undefined) continue
+
+    const option = new Option(syntax)
+    if (given[option.attributeName()] !== undefined) {
+      throw new CommandError(`${option.long} has no effect without --${needs}; add --${needs}, or leave it out`)
+    }
+  }
 }
 
 /** For example, `pinset init --data "$DIR"` must not use the current directory. */

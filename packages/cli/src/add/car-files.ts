@@ -52,7 +52,7 @@ export async function uploadCarFiles(
   const pinsLater = options.noPin !== true && paths.some((path) => optionsOf(path).pin?.name !== options.pin?.name)
   const expectedBytes = Math.max(0, totalBytes - storedBytes)
   const uploadId = randomUUID()
-  const asPart = pinsLater && { noPin: true, uploadId }
+  const asPart = (pinsLater || options.noPin === true) && { noPin: true, uploadId }
 
   const added = await client.add(files, { ...options, ...asPart, format: 'car', expectedBytes })
   if (added.length === 0) {

@@ -80,7 +80,10 @@ const OPTIONS = {
     choices: ['unixfs', 'car'],
     default: 'unixfs',
   },
-  '--no-pin': 'add the files without pinning them',
+  '--no-pin': {
+    about: 'add the files without pinning them',
+    conflicts: ['name', 'expireIn', 'metadata', 'keep', 'ifNewest', 'public', 'waitTimeout'],
+  },
   '-q, --quiet': 'print only CIDs',
   '-Q, --quieter': 'print only the CIDs of the files and directories that you name',
   '--wait': 'wait for all needed copies, not only for two',
@@ -120,6 +123,7 @@ type AddedList = readonly [Added, ...Added[]]
 
 async function add(context: Context, paths: readonly string[], flags: AddFlags): Promise<void> {
   checkArguments(context, paths, flags)
+  checkFlags(flags)
   const { added, total } = await uploadAll(context, paths, flags)
 
   if (flags.pin) await finishPins(context, added, total, flags)
@@ -221,6 +225,22 @@ function checkArguments({ options }: Context, paths: readonly string[], flags: A
         `there is no file ${path}, and -r means recursive here; for copies, use --replication ${path}`,
       )
     }
+  }
+}
+
+/** @throws {CommandError} when one option takes the effect from another. */
+function checkFlags(flags: AddFlags): void {
+  if (flags.wait === true && !flags.pin) throw new CommandError('--wait needs a pin; leave out --wait or --no-pin')
+  if (flags.wait === false && flags.waitTimeout !== undefined) {
+    throw new CommandError('--wait-timeout has no effect with --no-wait; leave out one of them')
+  }
+
+  const { exclude, dereferenceSymlinks, profile, chunker: cut, trickle, hash, rawLeaves, cidVersion } = flags
+  const forFiles = [exclude, dereferenceSymlinks, profile, cut, trickle, hash, rawLeaves, cidVersion]
+  if (flags.format === 'car' && (!flags.preserve || forFiles.some((value) => value !== undefined))) {
+    throw new CommandError(
+      'a CAR file keeps its blocks and its CIDs; leave out the options that choose files, or that change their CIDs',
+    )
   }
 }
 

@@ -78,7 +78,7 @@ export const UNFOLLOW: Command = {
 
 async function follow(context: Context, source: string | undefined, flags: Flags<typeof OPTIONS>): Promise<void> {
   const { name, every: everyMs, keep, maxBytes, maxPins, tokenFile, replace } = flags
-  if (source === undefined && name === undefined) return await listFollows(context)
+  if (source === undefined && Object.keys(flags).length === 0) return await listFollows(context)
   if (source === undefined || name === undefined) {
     throw new CommandError('give a source and a name, such as `pinset follow /ipns/example.org --name docs`')
   }

@@ -32,7 +32,7 @@ const OPTIONS = {
   '--pinset': 'publish the list of all public pins with IPNS, for volunteers',
   '--key <file>': 'use this key from `ipfs key export`; - is standard input',
   ...EXPORT_KEY_OPTION,
-  '--replace': 'also if the domain serves another name',
+  '--replace': { about: 'also if the domain serves another name', needs: 'domain' },
   ...ALLOW_SECRETS_OPTION,
   ...OWNER_OPTION,
 } as const
@@ -70,7 +70,7 @@ export const PUBLISH: Command = {
 }
 
 async function listPublished(context: Context, flags: PublishFlags): Promise<void> {
-  if ((flags.domain ?? flags.replace ?? flags.key ?? flags.exportKey) !== undefined) {
+  if ((flags.domain ?? flags.key ?? flags.exportKey) !== undefined) {
     throw new CommandError('name what to publish, such as `pinset publish site --domain www.example.org`')
   }
 

@@ -4,11 +4,10 @@ import { PIN_STATUS, STATUS_FILTER } from '@pinset/endpoints'
 import { type GlobalPinInfo, UNNAMED } from '@pinset/interface'
 import { FAILED_STATUSES, isSpare, silentNames } from '@pinset/model'
 
-import { CommandError } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
 import { checkMember } from '../connection/target.ts'
 import type { Context } from '../context.ts'
-import { duration, OWNER_OPTION, parsing } from '../options/arguments.ts'
+import { checkNoOwner, duration, OWNER_OPTION, parsing } from '../options/arguments.ts'
 import { NOTHING_PINNED, requestText, stuckTexts } from '../output/format.ts'
 import { noteNotForeign } from '../views/pin-notes.ts'
 import { printStatus, printStatusList } from '../views/status-list.ts'
@@ -31,6 +30,7 @@ const OPTIONS = {
   '--wt, --wait-timeout <duration>': {
     about: 'with --wait: stop waiting when nothing has arrived for this time, 5m by default',
     parse: duration,
+    needs: 'wait',
   },
   ...OWNER_OPTION,
 } as const
@@ -60,9 +60,7 @@ async function status(context: Context, wanted: readonly string[], flags: Status
   const found = []
   for (const text of wanted) found.push(await names.findWhole(text))
   const cids = found.map(({ cid }) => cid)
-  if (cids.length === 0 && context.options.owner !== undefined) {
-    throw new CommandError('--owner needs the name of a pin; `pinset ls --owner` lists the names')
-  }
+  if (cids.length === 0) checkNoOwner(context)
   if (cids.length > 0 && flags.filter === undefined) {
     for (const pin of found) await printDetails(context, pin, { local })
     return
@@ -103,7 +101,10 @@ export const RECOVER_PINS: Command = {
 async function recover(context: Context, what: string | undefined, { local = false }): Promise<void> {
   const { client, names } = context
   const list = { nothing: 'no pin has failed', removing: true, isLocal: local }
-  if (what === undefined) return await printAll(context, client.recoverAll({ local }), list)
+  if (what === undefined) {
+    checkNoOwner(context)
+    return await printAll(context, client.recoverAll({ local }), list)
+  }
   await printStatus(context, await client.recover((await names.findWhole(what)).cid, { local }))
 }
 

@@ -45,6 +45,11 @@ export const UNPUBLISH: Command = {
         'this ends no IPNS name, so there is no key to save; add --ipns, or leave out --export-key',
       )
     }
+    if (!endsIpns && flags.deleteKey === true) {
+      throw new CommandError(
+        'this ends no IPNS name, so there is no key to delete; add --ipns, or leave out --delete-key',
+      )
+    }
 
     // This comes first, because it is refused without a choice about the key.
     if (endsIpns) await unpublishIpns(context, text, flags)

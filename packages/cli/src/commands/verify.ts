@@ -6,7 +6,7 @@ import { countText, hasCopy, nameOf } from '@pinset/model'
 import { refusal } from '../command-error.ts'
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
-import { OWNER_OPTION } from '../options/arguments.ts'
+import { checkNoOwner, OWNER_OPTION } from '../options/arguments.ts'
 import { resultsText, visible } from '../output/format.ts'
 import { countSoundCopies, type Status } from '../sound-copies.ts'
 
@@ -22,6 +22,7 @@ export const VERIFY: Command = {
   },
   examples: ['pinset verify', 'pinset verify --content photos'],
   async run(context, pins: string[], { content = false, replace = false }) {
+    if (pins.length === 0) checkNoOwner(context)
     if (replace) await repairState(context)
     await (content || pins.length > 0 ? verifyContent(context, pins) : verifyPinset(context))
   },

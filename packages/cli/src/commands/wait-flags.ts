@@ -14,10 +14,15 @@ import { waitForStatus } from '../wait.ts'
 export const WAIT_OPTIONS = {
   '--ns, --no-status': 'print the pin instead of its status',
   '-w, --wait': 'wait until the peers have finished, and show their progress',
-  '--wl, --wait-limit <n>': { about: 'with --wait: stop waiting when this many peers have finished', parse: integer },
+  '--wl, --wait-limit <n>': {
+    about: 'with --wait: stop waiting when this many peers have finished',
+    parse: integer,
+    needs: 'wait',
+  },
   '--wt, --wait-timeout <duration>': {
     about: 'with --wait: stop waiting after this time, such as 1m',
     parse: duration,
+    needs: 'wait',
   },
   '--if-modified-index <n>': {
     about: 'change the pin only if its modified index is still n (0: only if it does not exist yet)',

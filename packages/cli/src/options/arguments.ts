@@ -160,6 +160,17 @@ export const OWNER_OPTION = {
   '--owner <owner>': { about: 'for administrators: use the pins of this owner', parse: nameToOwner },
 } as const
 
+/**
+ * For a command that has got no pin, and then works on the pins of all owners.
+ *
+ * @throws {CommandError} when it has got `--owner`.
+ */
+export function checkNoOwner({ options }: { readonly options: { readonly owner?: string | undefined } }): void {
+  if (options.owner !== undefined) {
+    throw new CommandError('--owner needs the name of a pin; `pinset ls --owner` lists the names')
+  }
+}
+
 export const BLOCK_TIMEOUT_OPTION = {
   '--block-timeout <duration>': {
     about: 'give up a block if other peers send nothing for this long',
@@ -185,6 +196,7 @@ export const VISIBILITY_OPTIONS = {
 export const REPLICATION = {
   about: 'how many peers keep the content: a number, a range such as 2..3, or all',
   parse: replicationOfPin,
+  conflicts: ['replicationMin', 'replicationMax'],
 }
 
 export const PLACEMENT_OPTIONS = {
