@@ -193,10 +193,11 @@ describe('one CID with several requests', () => {
       const body = new FormData()
       body.append('file', new Blob([readFileSync(file)]), 'contract.txt')
       const response = await peer.fetch(`/add?replication=1&expire-in=1h${name}`, { method: 'POST', body })
-      expect(await response.text()).toContain(cid)
+      expect([response.status, await response.text()]).toEqual([name ? 200 : 409, expect.stringContaining(cid)])
       expect(await pin()).toMatchObject(strong)
     }
-    const weaker = await peer.cli('pin', 'add', cid, '--expire-in', '8h')
+    expect(await peer.cli('pin', 'add', cid, '--expire-in', '8h')).toMatchObject(failure(2, 'would have no effect'))
+    const weaker = await peer.cli('pin', 'add', cid, '--name', 'shared', '--expire-in', '8h')
     expect(weaker.stderr).toContain('contract.txt@1 has the same content and still counts: it never expires')
     expect(await pin()).toMatchObject(strong)
   })

@@ -91,7 +91,7 @@ describe.each(Object.entries(NEXT_VERSIONS))('%s', (_api, pin) => {
   it('gives the copies of the name to the content of an old version', async () => {
     const name = randomUUID()
     const cid = await upload(name, 'one')
-    await upload(name, 'two', 'replication=1')
+    await upload(name, 'two', 'replication=1&keep=5')
 
     await pin(cid, name)
     expect(await newest(name)).toMatchObject({ version: 3, replicationFactorMax: 1 })

@@ -18,7 +18,7 @@ describe('an upload for a named peer', { timeout: 120_000 }, () => {
     await using pool = await startPool([2, state === 'off' ? 50 : 2, 50])
     const [asked, named, other] = pool.peers as Three
     const options = `replication=1&user-allocations=${named.peerId}`
-    const { '': first } = await asked.add('root', `name=drafts&${options}`, { note: 'first' })
+    const { '': first } = await asked.add('root', `name=drafts&keep=0&${options}`, { note: 'first' })
     await asked.untilPinned(first)
     await asked.must(['cluster', 'set', 'replication', '1'])
     if (state === 'off') await switchOff(named, asked)

@@ -119,7 +119,7 @@ describe('an upload', { timeout: 240_000 }, () => {
       await using pool = await startPool([6, 6])
       const [peer] = pool.peers
       const [first, removed] = [randomFiles(15, FILE_BYTES), randomFiles(25, FILE_BYTES)]
-      await peer.untilPinned((await peer.add('root', 'name=data&replication=2', first))[''])
+      await peer.untilPinned((await peer.add('root', 'name=data&keep=0&replication=2', first))[''])
       await addAndRemove(peer, removed)
       const files = { ...removed, ...randomFiles(30, FILE_BYTES, 'new') }
 
@@ -188,7 +188,7 @@ describe('an upload', { timeout: 240_000 }, () => {
         way === 'HTTP'
           ? await peer.add('root', 'name=data', files)
           : await add(peer, await peer.writeFiles(files), '--name', 'data', '--new-source', '--replication', '1')
-      await peer.untilPinned((await peer.add('root', `name=data&${query}`, randomFiles(25, FILE_BYTES)))[''])
+      await peer.untilPinned((await peer.add('root', `name=data&keep=0&${query}`, randomFiles(25, FILE_BYTES)))[''])
       const { '': root } = await peer.add('root', query, removed)
       await peer.untilPinned(root)
       await peer.cluster.unpin(CID.parse(root))
@@ -332,7 +332,7 @@ describe('an upload', { timeout: 240_000 }, () => {
   it('replaces removed content if its changed files fit', async () => {
     await using pool = await startPool([4, 4])
     const [peer] = pool.peers
-    await peer.untilPinned((await peer.add('root', 'name=data&replication=2', randomFiles(15, FILE_BYTES)))[''])
+    await peer.untilPinned((await peer.add('root', 'name=data&keep=0&replication=2', randomFiles(15, FILE_BYTES)))[''])
     await addAndRemove(peer, randomFiles(20, FILE_BYTES))
 
     const files = randomFiles(15, FILE_BYTES)
@@ -345,7 +345,7 @@ describe('an upload', { timeout: 240_000 }, () => {
     await using pool = await startPool([4, 1])
     const [peer] = pool.peers
     const [kept, shared] = [randomFiles(15, FILE_BYTES), randomFiles(12, FILE_BYTES, 'a')]
-    await peer.untilPinned((await peer.add('root', 'name=data&replication=1', kept))[''])
+    await peer.untilPinned((await peer.add('root', 'name=data&keep=0&replication=1', kept))[''])
     const query = `replication=1&user-allocations=${peer.peerId}`
     const { '': removed } = await peer.add('root', query, { ...shared, ...randomFiles(8, FILE_BYTES) })
     await peer.untilPinned(removed)
@@ -369,7 +369,7 @@ describe('an upload', { timeout: 240_000 }, () => {
     await using pool = await startPool([4, 1])
     const [peer] = pool.peers
     const [kept, shared] = [randomFiles(15, FILE_BYTES), randomFiles(1, 1000, 'a')]
-    await peer.untilPinned((await peer.add('root', 'name=data&replication=1', kept))[''])
+    await peer.untilPinned((await peer.add('root', 'name=data&keep=0&replication=1', kept))[''])
     const query = `replication=1&user-allocations=${peer.peerId}`
     const { '': removed } = await peer.add('root', query, { ...shared, ...randomFiles(20, FILE_BYTES) })
     await peer.untilPinned(removed)
@@ -385,7 +385,7 @@ describe('an upload', { timeout: 240_000 }, () => {
   it('replaces removed content also if it is too long to be read ahead', async () => {
     await using pool = await startPool([50, 1])
     const [peer] = pool.peers
-    await peer.add('root', 'name=data&replication=1', randomFiles(1, MB))
+    await peer.add('root', 'name=data&keep=0&replication=1', randomFiles(1, MB))
     const { '': removed } = await peer.add('root', 'replication=1', randomFiles(45, MB))
     await peer.untilPinned(removed)
     await peer.cluster.unpin(CID.parse(removed))

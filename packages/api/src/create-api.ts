@@ -52,7 +52,11 @@ export function createApi(components: RestComponents, init?: ApiInit): Api {
     routes: Object.fromEntries(tables.flatMap(Object.entries)),
     setting: 'api.listen',
     rewriteUrl: rewriteWebsiteUrl,
-    failure: ({ status, message, remedy }) => ({ status, json: { code: status, message, remedy } }),
+    failure({ status, message, remedy }) {
+      // IPFS Cluster begins these messages with this word, and scripts look for it.
+      const prefix = status === 401 ? 'unauthorized: ' : ''
+      return { status, json: { code: status, message: prefix + message, remedy } }
+    },
   }
   return createServer(definition, { cluster, logger, onResponse }, init)
 }

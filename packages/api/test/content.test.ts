@@ -307,12 +307,12 @@ describe('endpoints/content.ts', () => {
     expect((await send(`${url}/add?no-pin=true`, file)).status).toBe(503)
   })
 
-  it('POST /add refuses invalid pin options before it adds a file, except with no-pin', async () => {
+  it('POST /add refuses invalid pin options before it adds a file, also with no-pin', async () => {
     const calls = recordAllCalls(cluster)
     const upload = multipart([{ path: 'a', content: 'a' }])
 
     expect(await send(`${url}/add?expire-at=2020-01-01T00:00:00Z`, upload)).toMatchObject({ status: 400 })
+    expect(await send(`${url}/add?no-pin=true&expire-at=2020-01-01T00:00:00Z`, upload)).toMatchObject({ status: 400 })
     expect(calls).toEqual([])
-    expect((await send(`${url}/add?no-pin=true&expire-at=2020-01-01T00:00:00Z`, upload)).status).toBe(200)
   })
 })

@@ -85,7 +85,8 @@ describe('a new version', () => {
     expect(await column('visibility')).toEqual([undefined, 'private'])
   })
 
-  it.each(['name=site&keep=1', ''])('never weakens a pin: %s', async (query) => {
+  it('of a name with settings never weakens a pin', async () => {
+    const query = 'name=site&keep=1'
     await upload('A', `${query}&replication=-1&meta-a=b`)
     for (const weaker of ['replication=1', 'replication=1&expire-in=1h', 'expire-in=2h']) {
       await upload('A', `${query}&${weaker}`)

@@ -156,8 +156,8 @@ export type UnpinResult = Pick<PinResult, 'pin' | 'revision'>
 /** The options of `add`. With the same import options, the CIDs are those of `ipfs add`. */
 export interface ClientAddOptions extends Omit<AddOptions, 'joinsRoots' | 'onImported' | 'separateAttributes'> {
   /**
-   * Options of the new requests. With a name, the upload must be one file or folder. It is a new version, and inherits
-   * the other options.
+   * Options of the new requests. With a name, the upload must be one file or folder. It is a new version. It inherits
+   * the other options if the name has settings, or gets them from `keep`, `source` or `visibility`.
    */
   readonly pin?: Partial<Omit<PinOptions, 'mode' | 'pinUpdate'>> & VersionOptions
   /**

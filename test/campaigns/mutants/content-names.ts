@@ -4,6 +4,7 @@ import type { Mutant } from './mutant.ts'
 const machine = 'packages/consensus/src/machine'
 const lists = 'packages/catalog/src/lists/listed-names.ts'
 const file = 'test/integration/name-settings.long.test.ts'
+const scripts = 'test/integration/ipfs-cluster-scripts.long.test.ts'
 const writers = 'packages/catalog/test/write-version.test.ts'
 
 export const nameMutants: readonly Mutant[] = [
@@ -30,6 +31,38 @@ export const nameMutants: readonly Mutant[] = [
     replace: 'earlier && decidedVisibilityOf(earlier)',
     harm: 'An upload becomes public because an unrelated pin has its name.',
     test: { file, name: 'keeps its options to itself' },
+  },
+  {
+    id: 'content-names-option-replaces-another-name',
+    file: 'packages/catalog/src/versions/decide-version.ts',
+    find: '!mayReplace || ![name, UNNAMED].includes(each.name)',
+    replace: '!mayReplace',
+    harm: 'A pin with an expiry and without a name removes the versions of all names.',
+    test: { file: scripts, name: 'is refused in a pin without a name' },
+  },
+  {
+    id: 'content-names-option-changes-a-version',
+    file: 'packages/catalog/src/versions/read-name.ts',
+    find: 'return settings === undefined ? only : undefined',
+    replace: 'return only',
+    harm: 'A pin without a name gives an expiry to a folder from `pinset add`.',
+    test: { file: scripts, name: 'is refused in a pin without a name' },
+  },
+  {
+    id: 'content-names-option-replaces-another-owner',
+    file: 'packages/catalog/src/versions/stronger-requests.ts',
+    find: 'each.owner === owner && ',
+    replace: '',
+    harm: 'A pin with an expiry removes the pin of another user.',
+    test: { file: scripts, name: 'takes nothing from another name or owner' },
+  },
+  {
+    id: 'content-names-adding-token-changes-the-only-request',
+    file: 'packages/catalog/src/versions/read-name.ts',
+    find: 'isPlain && !onlyAdds ?',
+    replace: 'isPlain ?',
+    harm: 'A stolen token gives the pins of its owner an expiry.',
+    test: { file: scripts, name: 'is refused for a token that only adds' },
   },
   {
     id: 'content-names-settings-outlive-the-name',

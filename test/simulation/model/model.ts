@@ -77,6 +77,8 @@ export interface Wish {
   readonly mayPublish?: boolean | undefined
   readonly mayPublishSecrets?: boolean | undefined
   readonly mayExpire?: boolean | undefined
+  /** The pin may take the place of the owner's pins without a name for this content. */
+  readonly replacesUnnamed?: boolean | undefined
   /** Afterwards, only so many versions stay. */
   readonly keep?: number | undefined
 }
@@ -265,6 +267,7 @@ export class Model {
     // A pin of the content of an old version may move this version to the end.
     for (const pin of findMissing()) {
       if (wishes.some((wish) => wish.is === 'newest' && means(wish, pin))) this.state.pins.delete(keyOf(pin))
+      else if (wishes.some((wish) => replacesUnnamed(wish, pin))) this.remove([pin])
     }
     for (const { name, keep } of wishes) {
       if (keep) this.replace(this.oldVersions(name, keep))
@@ -368,6 +371,10 @@ export function describe({ content, name, visibility, isSharded }: Pin): string 
 
 function means({ name, content, createdMs }: Wish, pin: Pin): boolean {
   return name === pin.name && content === pin.content && (createdMs === undefined || createdMs === pin.createdMs)
+}
+
+function replacesUnnamed(wish: Wish, pin: Pin): boolean {
+  return wish.replacesUnnamed === true && means({ ...wish, name: `${ownerOf(wish.name)}/` }, pin)
 }
 
 function forgetBefore<Key>(times: Map<Key, number>, limitMs: number): void {

@@ -10,6 +10,7 @@ import {
   type ImportStats,
   InvalidRequestError,
   type UploadSizing,
+  type VersionRequest,
 } from '@pinset/interface'
 import { freeAfterUse } from '@pinset/resources'
 import { buildTree, resolveOptions } from '@pinset/unixfs'
@@ -50,6 +51,8 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
     }
 
     const noPin = query.noPin === true
+    // The parts of one upload repeat the options of its pin, which its last request makes.
+    if (noPin && query.uploadId === undefined) checkNeedsNoPin(pinOptions, query.shard === true)
     checkCanPinFiles(cluster)
     if (!noPin) cluster.checkPinOptions({ ...DEFAULT_PIN_OPTIONS, ...pinOptions })
 
@@ -182,6 +185,25 @@ function isBareCar({ headers }: Pick<Call, 'headers'>): boolean {
 
 function isRoot(entry: AddedEntry, options: AddOptions): boolean {
   return options.wrapWithDirectory === true ? entry.path === '' : !entry.path.includes('/')
+}
+
+/** Clients of IPFS Cluster send most of these options always, with an empty value. */
+function checkNeedsNoPin(options: Omit<VersionRequest, 'cid'>, isSharded: boolean): void {
+  const isGiven = {
+    name: options.name,
+    'a replication factor': options.replicationFactorMin || options.replicationFactorMax,
+    'user-allocations': options.userAllocations?.length,
+    shard: isSharded,
+    'an expiry': options.expireAtMs,
+    metadata: options.metadata,
+    origins: options.origins?.length,
+    'pin-update': options.pinUpdate,
+    keep: options.keep !== undefined,
+    'if-newest': options.ifNewest !== undefined,
+    'visibility=public': options.visibility === 'public',
+  }
+  const [option] = Object.entries(isGiven).find(([, value]) => value) ?? []
+  if (option !== undefined) throw new InvalidRequestError(`${option} needs a pin; leave it out, or leave out no-pin`)
 }
 
 /** Refuses options that exclude each other. */

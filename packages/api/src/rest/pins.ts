@@ -64,6 +64,10 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
       throw new ForbiddenError('only an administrator may take over the pins of the IPFS nodes; leave out --adopt')
     }
 
+    if (call.query.pinUpdate !== undefined) {
+      throw new InvalidRequestError('pin-update is for one new version, not for a list; use POST /pins/CID')
+    }
+
     const options = chosenPinOptions(call.query, Date.now())
     call.cluster.checkPinOptions({ ...DEFAULT_PIN_OPTIONS, ...options })
     const items = pinList(call, options, ({ path, origins, visibility }) =>

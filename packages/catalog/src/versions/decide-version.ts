@@ -28,6 +28,7 @@ import {
 } from '@pinset/model'
 
 import type { ReadName } from './read-name.ts'
+import { strongerRefusal } from './stronger-requests.ts'
 
 export interface Decision {
   readonly request: PinRequest
@@ -37,8 +38,8 @@ export interface Decision {
   readonly isNew: boolean
   /** The retention of the name runs after the write. */
   readonly prunes: boolean
-  /** The new request takes the place of this one. */
-  readonly moved?: StoredRequest | undefined
+  /** The written request takes the place of these requests for its CID. */
+  readonly moved?: readonly StoredRequest[] | undefined
 }
 
 type Options = Pick<VersionWriteOptions, 'onlyAdds'> & Pick<PinWriteOptions, 'isNew'>
@@ -47,7 +48,8 @@ type Placed = Pick<Decision, 'request' | 'isNew' | 'moved'>
 /**
  * Returns the request to write, and the settings of its name afterwards.
  *
- * @throws {RefusedError} when a token that only adds would change the retention, or hide a public name.
+ * @throws {RefusedError} when a token that only adds would change the retention, or hide a public name. Also when a
+ *   stronger request must stay, so that the given options would have no effect.
  */
 export function decide(read: ReadName, options: Options): Decision {
   const { kind, given, same } = read
@@ -64,7 +66,25 @@ export function decide(read: ReadName, options: Options): Decision {
   if (given.createdMs) return { request: next, settings, isNew: false, prunes: false }
 
   const placed = kind === 'pin' ? placePin(read, next, options) : placeVersion(read, next, options)
-  return { ...placed, settings, prunes: placed.request.isPartial !== true }
+  return { ...replaceStronger(read, placed, options), settings, prunes: placed.request.isPartial !== true }
+}
+
+/**
+ * A pin by CID takes the place of stronger requests that have its name, or none. An upload does not, because its caller
+ * may not know that the content has a pin.
+ */
+function replaceStronger(
+  { kind, name, same, stronger }: ReadName,
+  placed: Placed,
+  { onlyAdds = false }: Options,
+): Placed {
+  const { request, isNew, moved = [] } = placed
+  const others = stronger.filter((each) => !moved.includes(each) && (isNew || each !== same))
+
+  const mayReplace = kind === 'pin' && !onlyAdds && request.mode === 'recursive'
+  const staying = others.find((each) => !mayReplace || ![name, UNNAMED].includes(each.name))
+  if (staying !== undefined) throw strongerRefusal(staying)
+  return { ...placed, moved: [...moved, ...others] }
 }
 
 /** A request without replication factors gets those of `present`, so that pinning again gives up no copy. */
@@ -83,7 +103,7 @@ export function hasFactors({ replicationFactorMin, replicationFactorMax }: PinOp
 function nextSettings(read: ReadName, { onlyAdds = false }: Options): NameSettings | undefined {
   const { kind, given, settings, newest } = read
   const { keep, source } = given
-  if (read.name === UNNAMED || read.isPlain) return undefined
+  if (read.name === UNNAMED || read.isLabel) return undefined
 
   if (onlyAdds && newest !== undefined) {
     if (keep !== undefined && keep !== (settings?.keep ?? KEEP_ALL)) {
@@ -109,7 +129,8 @@ function nextSettings(read: ReadName, { onlyAdds = false }: Options): NameSettin
 
 function completePin(read: ReadName): PinRequest {
   const earlier = read.updated ?? read.same
-  const present = earlier ?? ownedBy(read.record, read.owner)?.pin
+  // The copies of replaced requests stay, unless the call has its own factors.
+  const present = (read.stronger.length === 0 && earlier) || ownedBy(read.record, read.owner)?.pin
   const request = complete(read, DEFAULT_PIN_OPTIONS, earlier)
   if (hasFactors({ ...DEFAULT_PIN_OPTIONS, ...read.given }) || present === undefined) return request
 
@@ -120,7 +141,8 @@ function completePin(read: ReadName): PinRequest {
 
 function completeVersion(read: ReadName): PinRequest {
   const parent = read.updated ?? read.newest
-  if (parent === undefined) return complete(read, DEFAULT_PIN_OPTIONS, undefined)
+  const isUnrelated = read.isLabel && read.updated === undefined && parent?.cid.equals(read.given.cid) === false
+  if (parent === undefined || isUnrelated) return complete(read, DEFAULT_PIN_OPTIONS, parent)
 
   const { replicationFactorMin, replicationFactorMax, mode, userAllocations, metadata, origins } = parent
   const inherited = { replicationFactorMin, replicationFactorMax, mode, userAllocations, metadata, origins }
@@ -153,13 +175,16 @@ function placePin(read: ReadName, next: PinRequest, { isNew = false, onlyAdds = 
   if (isRefused || newest?.cid.equals(next.cid) === true) return replaceInPlace(request)
 
   // Clients of IPFS Cluster may pin all CIDs of a name every day. So a plain pin only gets a new date.
-  return { ...append(read, request), moved: isPlain && same.version === UNNUMBERED ? same : undefined }
+  return { ...append(read, request), moved: isPlain && same.version === UNNUMBERED ? [same] : [] }
 }
 
-/** A version never weakens the newest one. With weaker options, the same CID becomes another version. */
+/** With weaker options, the CID of the newest version becomes another version. Only a label lets it get weaker. */
 function placeVersion(read: ReadName, next: PinRequest, { onlyAdds = false }: Options): Placed {
   const { newest, number } = read
-  if (newest?.cid.equals(next.cid) !== true || isWeaker(next, newest)) return append(read, next)
+  if (newest?.cid.equals(next.cid) !== true) return append(read, next)
+
+  const mayWeaken = !onlyAdds && read.stronger.includes(read.same as StoredRequest)
+  if (isWeaker(next, newest) && !mayWeaken) return append(read, next)
 
   const visibility = next.visibility ?? newest.visibility
   if (onlyAdds && visibility !== newest.visibility) return append(read, next)

@@ -9,12 +9,16 @@ import {
   type Pin,
   type PinRecord,
   type PinsetView,
+  type PinWriteOptions,
   type StoredRequest,
   UNNAMED,
   UNNUMBERED,
   type VersionRequest,
+  type WriterRights,
 } from '@pinset/interface'
 import { findRequests, type FoundRequest, newestRequest, take, versionNumbers, versionsIn } from '@pinset/model'
+
+import { findStronger } from './stronger-requests.ts'
 
 /**
  * After this many versions, counting stops at the next version with a stored number. So a long history does not slow
@@ -22,11 +26,13 @@ import { findRequests, type FoundRequest, newestRequest, take, versionNumbers, v
  */
 const VERSIONS_TO_COUNT = 200
 
+type Options = AbortOptions & Pick<PinWriteOptions, 'isNew'> & WriterRights
+
 /** What a caller asks for. */
 export interface Wanted {
   /**
    * - `pin`: the caller gives all options, as in IPFS Cluster.
-   * - `version`: the options that are not given come from the previous version.
+   * - `version`: the options that are not given come from the previous version, unless the name is a label.
    * - `rollback`: the same, and the content must still be pinned.
    * - `change`: the version with the given date gets the given options.
    */
@@ -37,7 +43,9 @@ export interface Wanted {
 export interface ReadName extends Wanted, OwnedName {
   readonly revision: number
   readonly settings: NameSettings | undefined
-  /** A pin by CID whose name has no settings, and gets none. */
+  /** The name has no settings, and gets none. So the options belong to this one request, as in IPFS Cluster. */
+  readonly isLabel: boolean
+  /** A pin by CID with a label. It gets no version number. */
   readonly isPlain: boolean
   /** The record of the given CID. */
   readonly record: PinRecord | undefined
@@ -51,13 +59,16 @@ export interface ReadName extends Wanted, OwnedName {
   readonly number: number
   /** The request for `pinUpdate`. */
   readonly updated: StoredRequest | undefined
+  /** See `findStronger`. Empty, unless the name is a label. */
+  readonly stronger: readonly StoredRequest[]
 }
 
 /**
  * @throws {NotFoundError} when the owner has no request for `pinUpdate`.
  * @throws {InvalidRequestError} when an option needs a name, and there is none.
  */
-export async function readName(view: PinsetView, wanted: Wanted, { signal }: AbortOptions): Promise<ReadName> {
+export async function readName(view: PinsetView, wanted: Wanted, options: Options): Promise<ReadName> {
+  const { signal, onlyAdds = false } = options
   const { kind, given } = wanted
   const { cid, owner = ADMIN_OWNER, createdMs } = given
   const updated = await findUpdated(view, given)
@@ -72,9 +83,17 @@ export async function readName(view: PinsetView, wanted: Wanted, { signal }: Abo
   ])
   const hasDate = (request: StoredRequest): boolean => !createdMs || request.createdMs === createdMs
   const same = newestRequest(record, (each) => each.owner === owner && each.name === name && hasDate(each))
-  const isPlain = kind === 'pin' && settings === undefined && (name === UNNAMED || !choosesSettings(given))
-  const read = { kind, given, owner, name, revision: view.revision, settings, isPlain, record, same, updated }
-  if (name === UNNAMED) return { ...read, newest: same, number: 0 }
+  const isLabel = settings === undefined && (name === UNNAMED || usesLabel(wanted))
+  const isPlain = kind === 'pin' && isLabel
+  const stronger = isLabel && speaksForPin(wanted, options) ? findStronger(record, { ...given, owner, name }) : []
+  const { revision } = view
+  const read = { kind, given, owner, name, revision, settings, isLabel, isPlain, record, same, updated, stronger }
+  if (name === UNNAMED) {
+    const only = isPlain && !onlyAdds ? await findOnlyLabel(view, read) : undefined
+    return only === undefined
+      ? { ...read, newest: same, number: 0 }
+      : await readName(view, toChangeOf(only, given), options)
+  }
 
   const found = await findNewest(view, read, { signal })
   const needsNumber = found !== undefined && !isPlain && kind !== 'change'
@@ -82,8 +101,45 @@ export async function readName(view: PinsetView, wanted: Wanted, { signal }: Abo
   return { ...read, newest: found?.request, newestPin: found?.record.pin, number }
 }
 
+/** Whether the call gives no settings to a name that has none. The copies alone do not become a setting. */
+export function usesLabel({
+  kind,
+  given,
+}: {
+  readonly kind: Wanted['kind']
+  readonly given: Omit<VersionRequest, 'cid'>
+}): boolean {
+  if (choosesSettings(given)) return false
+  return kind === 'pin' || (kind === 'version' && (!given.name || given.visibility === undefined))
+}
+
+/** False if the call asks for a separate request. A token that only adds gets `isNew` without asking for it. */
+function speaksForPin(wanted: Wanted, { isFeature = false, isNew = false, onlyAdds = false }: Options): boolean {
+  if (isFeature || wanted.given.createdMs) return false
+  return usesLabel(wanted) && (onlyAdds || !isNew)
+}
+
+/** A pin without a name means the owner's only request for its CID, unless the name of this request has settings. */
+async function findOnlyLabel(
+  view: PinsetView,
+  { record, owner, stronger: [only] }: Pick<ReadName, 'record' | 'owner' | 'stronger'>,
+): Promise<StoredRequest | undefined> {
+  if (only === undefined || only.name === UNNAMED) return undefined
+  if (record?.requests.some((each) => each.owner === owner && each !== only)) return undefined
+
+  const [settings] = await view.settings([only])
+  return settings === undefined ? only : undefined
+}
+
+/** The request keeps its name, its place among the versions, and its metadata if the call has none. */
+function toChangeOf(request: StoredRequest, given: VersionRequest): Wanted {
+  const { name, createdMs, version, isPartial } = request
+  const metadata = Object.keys(given.metadata ?? {}).length > 0 ? given.metadata : request.metadata
+  return { kind: 'pin', given: { ...given, name, createdMs, version, isPartial, metadata } as VersionRequest }
+}
+
 /** Whether the request has options that only a name can have. */
-export function choosesSettings({ keep, source }: VersionRequest): boolean {
+export function choosesSettings({ keep, source }: Omit<VersionRequest, 'cid'>): boolean {
   return keep !== undefined || source !== undefined
 }
 

@@ -25,7 +25,7 @@ import {
   type VersionWriteOptions,
 } from '@pinset/interface'
 import { explainNoLeader } from '@pinset/members'
-import { allocationsOf, requestIdOf, retryOnConflict } from '@pinset/model'
+import { allocationsOf, ownedBy, requestIdOf, retryOnConflict } from '@pinset/model'
 
 import { checkSettings } from '../checks/validate-pin.ts'
 import { decide, type Decision, hasFactors } from './decide-version.ts'
@@ -77,21 +77,14 @@ async function attemptPin(
   given: PinRequest,
   options: Options,
 ): Promise<Committed<PinOutcome | VersionOutcome> | undefined> {
-  const { ifModifiedIndex } = options
-  if (given.pinUpdate !== null || ifModifiedIndex) return undefined
+  if (given.pinUpdate !== null || options.ifModifiedIndex) return undefined
 
-  const needsNoRead = given.name === UNNAMED && hasFactors(given)
-  if (choosesSettings(given) || (!needsNoRead && (await isKnown(components, given, options)))) {
+  if (choosesSettings(given) || (await isKnown(components, given, options))) {
     return await pinFromOwnState(components, given, options)
   }
 
   try {
-    const attempt = {
-      ...options,
-      retriesOnConflict: true,
-      ifModifiedIndex: needsNoRead ? ifModifiedIndex : NOT_PINNED_INDEX,
-    }
-    return await components.record(given, attempt)
+    return await components.record(given, { ...options, retriesOnConflict: true, ifModifiedIndex: NOT_PINNED_INDEX })
   } catch (error) {
     // The cluster may have too few peers for its default, but enough for the copies of this name or CID.
     if (!(error instanceof RefusedError) || hasFactors(given)) throw error
@@ -185,10 +178,19 @@ async function attemptVersion(
   if (outcome.kind !== 'pinned') return { outcome, revision }
 
   if (!isRepetition(revision, read, options)) {
-    await removeReplaced(components, decision, outcome.request, { ...options, minRevision: revision })
+    await removeReplaced(components, read, decision, outcome.request, { ...options, minRevision: revision })
   }
   const added = { version: outcome.request.version, isAdded: decision.isNew, wasPinned: read.record !== undefined }
-  return { outcome: { ...outcome, ...added, settings: decision.settings }, revision }
+  const result = { ...outcome, ...added, settings: decision.settings }
+  if (read.stronger.length === 0 || !decision.moved?.length) return { outcome: result, revision }
+
+  // The outcome still has the options of the removed requests.
+  const after = await components.consensus.find([read.given.cid], {
+    consistency: 'linearizable',
+    signal: options.signal,
+  })
+  const { pin, modifiedIndex } = ownedBy(after.records[0], read.owner) ?? outcome
+  return { outcome: { ...result, pin, modifiedIndex }, revision: after.revision }
 }
 
 /** Whether the outcome at this revision is that of an earlier call with the same key. */
@@ -292,7 +294,8 @@ async function checkSameContent(
  */
 async function removeReplaced(
   components: VersionComponents,
-  { moved, prunes, settings }: Decision,
+  { stronger }: ReadName,
+  { moved = [], prunes, settings }: Decision,
   written: StoredRequest,
   { actor, minRevision, replaces = [], signal }: Options,
 ): Promise<void> {
@@ -300,9 +303,11 @@ async function removeReplaced(
     await setSuccessor(components.consensus, requestIdOf(old), requestIdOf(written), { actor, signal })
   }
 
-  if (moved !== undefined) {
-    const removal = { requestId: requestIdOf(moved), ifRequestExists: requestIdOf(written) }
-    await components.consensus.logUnpin(moved.cid, { ...removal, actor, signal }).catch(() => {})
+  for (const old of moved) {
+    const removal = { requestId: requestIdOf(old), ifRequestExists: requestIdOf(written) }
+    await components.consensus.logUnpin(old.cid, { ...removal, actor, signal }).catch((error: unknown) => {
+      if (stronger.includes(old)) throw error
+    })
   }
 
   if (prunes && settings?.keep) await applyRetention(components, written, { actor, minRevision, signal })

@@ -53,7 +53,10 @@ export const ADD_OPTIONS = {
   ),
   'stream-channels': about('`false`: respond with one JSON array at the end', FLAG),
   'no-pin': about('Add the files without a pin. The upload may still need a quorum', FLAG),
-  local: about('For clients of IPFS Cluster. It has no effect', FLAG),
+  local: about(
+    'For clients of IPFS Cluster. With either value, the cluster chooses how the blocks reach their peers',
+    FLAG,
+  ),
   recursive: FOR_CLIENT,
   hidden: FOR_CLIENT,
   shard: about('Keep the content as shards, also if it fits on single peers', FLAG),

@@ -84,17 +84,26 @@ const pickPlainOptions = createPicker(PLAIN_OPTIONS)
  * Returns the options of a pin that the query names, without defaults.
  *
  * @param nowMs - the time from which `expire-in` counts.
- * @throws {InvalidRequestError} when `expire-in` is less than a second. The cluster checks the other limits.
+ * @throws {InvalidRequestError} when `expire-in` is less than a second, or one option would replace another. The
+ *   cluster checks the other limits.
  */
 export function chosenPinOptions(query: QueryOf<typeof PIN_OPTIONS>, nowMs: number): Partial<PinOptions> {
   const { replication, expireInMs } = query
   if (expireInMs !== undefined && expireInMs < 1000) {
     throw new InvalidRequestError('option expire-in is invalid: it takes a duration of at least 1s')
   }
+  if (expireInMs !== undefined && typeof query.expireAtMs === 'number') {
+    throw new InvalidRequestError('give expire-in or expire-at, not both')
+  }
+
+  const factors = [query.replicationFactorMin, query.replicationFactorMax]
+  if (replication !== undefined && factors.some((factor) => factor && factor !== replication)) {
+    throw new InvalidRequestError('give replication, or replication-min and replication-max, not both')
+  }
 
   return {
-    ...(expireInMs !== undefined && { expireAtMs: nowMs + expireInMs }),
     ...pickPlainOptions(query),
+    ...(expireInMs !== undefined && { expireAtMs: nowMs + expireInMs }),
     ...(replication !== undefined && { replicationFactorMin: replication, replicationFactorMax: replication }),
   }
 }

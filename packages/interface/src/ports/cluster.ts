@@ -374,7 +374,9 @@ export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
    * the content afterwards.
    *
    * The CID becomes the newest version of its name. If the name has settings, or gets `keep` or `source`, they work as
-   * in `addVersion`. Otherwise, the options belong to this request alone.
+   * in `addVersion`. Otherwise, the options belong to this request alone. It then replaces the owner's requests for
+   * this CID that have its name or none, and that are stronger than a given option. Without a name, it changes the
+   * owner's only request, unless its name has settings. If such a request must stay, the call throws a `RefusedError`.
    *
    * Check `outcome.kind`: only `pinned` means that the CID is pinned as requested.
    *

@@ -136,12 +136,16 @@ export interface ClusterVersions {
    * options always make a new version, because the call never weakens a request. Without a name, the owner's newest
    * unnamed request for this CID counts as the newest version.
    *
+   * A name without settings is only a _label_ if the call gives no visibility, retention or source. As in IPFS Cluster,
+   * its options then belong to this version alone: other content inherits nothing, and the same content gets weaker.
+   *
    * @example
    *   const { outcome } = await cluster.addVersion({ cid, name: 'site', keep: 5 })
    *   if (outcome.kind === 'pinned') console.log(`site@${outcome.version}`)
    *
    * @throws {NotFoundError} when the owner has no request for `pinUpdate`.
-   * @throws {RefusedError} when the version may replace others by mistake: see `isNewSource` and `allowEmpty`.
+   * @throws {RefusedError} when the version may replace others by mistake: see `isNewSource` and `allowEmpty`. Also
+   *   when an option of a label would have no effect, because another request of the owner is stronger.
    */
   addVersion(request: VersionRequest, options?: VersionWriteOptions): Promise<Committed<VersionOutcome>>
   /**

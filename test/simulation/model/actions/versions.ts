@@ -1,7 +1,7 @@
 /** All ways to write a version. They have the same promises, in `planVersion`. */
 import { blocksToCar, multipart, type RawRequest } from '../../../support/peers/index.ts'
 import { BYTES, cidOf } from '../contents.ts'
-import { type Content, isUnnamed, type Model, type Wish } from '../model.ts'
+import { type Content, DAY_MS, isUnnamed, type Model, ownerOf, type Pin, type Wish } from '../model.ts'
 import { type Choices, nameOf } from '../steps.ts'
 import type { World } from '../world.ts'
 import { type Action, chooseVersion, lacksRightToAdd, lacksRightToChange, type Plan, settingsQuery } from './action.ts'
@@ -136,6 +136,13 @@ function planVersion(world: World, choices: Choices, way: 'upload' | 'cid', send
   const setsOptions = [choices.visibility, choices.keep, choices.copies, choices.expires].some(
     (each) => each !== undefined,
   )
+  // With a label, the options belong to this pin alone.
+  const chosen =
+    way === 'cid' ? choices.keep : (choices.keep ?? source ?? (isUnnamed(name) ? undefined : choices.visibility))
+  const isLabel = chosen === undefined && !model.hasSettings(name)
+  const mayWeaken = isLabel && (choices.copies !== undefined || choices.expires === true)
+  const own = model.pins.filter((each) => each.content === content && ownerOf(each.name) === ownerOf(name))
+  const meant = mayWeaken ? own.filter((each) => isUnnamed(name) || isUnnamed(each.name) || each.name === name) : []
   const shards = way === 'upload' ? expectShards(model, choices) : undefined
 
   return {
@@ -158,6 +165,7 @@ function planVersion(world: World, choices: Choices, way: 'upload' | 'cid', send
       'an upload needs room also for known blocks':
         way === 'upload' && content === 'archive' && model.isWanted(content),
       'the content is denied, but has a pin': isDenied,
+      'a stronger pin would take the effect from an option': meant.length > 0,
       'the quota is used up': model.room(name) <= 0,
       'private content would become public unasked': publishes && !mayPublish,
       'a file .env would become public': visibility === 'public' && content === 'secret' && !choices.allowSecrets,
@@ -185,15 +193,20 @@ function planVersion(world: World, choices: Choices, way: 'upload' | 'cid', send
       return await send()
     },
     onSuccess() {
-      // The options of a plain pin by CID belong to this pin alone.
-      const isPlain = way === 'cid' && choices.keep === undefined && !model.hasSettings(name)
+      const isPlain = way === 'cid' && isLabel
       if (isPlain || isUnnamed(name)) model.oncePlain.add(content)
-      if (!isPlain) model.choose(name, user === 'ci' && newest !== undefined ? { source } : settingsOf(choices))
+      if (!isLabel) model.choose(name, user === 'ci' && newest !== undefined ? { source } : settingsOf(choices))
 
       const permissions = { mayPublish, mayPublishSecrets: choices.allowSecrets, mayExpire: choices.expires }
       // The same content again is no new version, so it may keep its own visibility.
       const isKept = isRepeated && choices.visibility === undefined && newest.visibility !== visibility
+      const only = way === 'cid' && isUnnamed(name) && own.length === 1 ? meant[0] : undefined
+      if (only !== undefined && !model.hasSettings(only.name) && isStronger(only, choices, model)) {
+        return model.wish({ ...only, is: 'present', visibility: choices.visibility, copies, ...permissions })
+      }
+
       model.wish({
+        replacesUnnamed: way === 'cid' && mayWeaken,
         name,
         content,
         is: 'newest',
@@ -205,6 +218,11 @@ function planVersion(world: World, choices: Choices, way: 'upload' | 'cid', send
       })
     },
   }
+}
+
+function isStronger(pin: Pin, { copies, expires }: Choices, { nowMs }: Model): boolean {
+  if (expires === true && pin.expiresMs > nowMs + 3 * DAY_MS) return true
+  return copies !== undefined && copies > 0 && (pin.copies < 0 || pin.copies > copies)
 }
 
 /** The next uploads of a name get shards too. Content that has a pin already may keep its form. */

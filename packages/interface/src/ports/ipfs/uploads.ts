@@ -4,6 +4,7 @@ import type { CID } from 'multiformats/cid'
 import type { AbortOptions } from '../../options.ts'
 import type { PinOptions } from '../../pins/pin.ts'
 import type { StoredContent } from '../../pins/shard.ts'
+import type { VersionOptions } from '../versions.ts'
 import type { UnixfsOptions } from './unixfs-options.ts'
 
 /** A file, symbolic link or directory to add. Directories come before their content. */
@@ -109,7 +110,7 @@ export interface ImportOptions extends AddOptions {
    *
    * @default this peer stores all blocks
    */
-  readonly pin?: (Partial<PinOptions> & { readonly owner?: string | undefined }) | undefined
+  readonly pin?: (Partial<PinOptions> & Pick<VersionOptions, 'keep' | 'owner' | 'source'>) | undefined
   /**
    * With `pin`: the approximate maximum size of a shard. `auto`: the cluster chooses the size.
    *

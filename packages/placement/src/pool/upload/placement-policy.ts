@@ -1,5 +1,5 @@
 /** Finds out before the first byte of an upload how many copies its pin will want, and on which peers. */
-import { chooseUpdated } from '@pinset/catalog'
+import { chooseUpdated, usesLabel } from '@pinset/catalog'
 import {
   type AbortOptions,
   ADMIN_OWNER,
@@ -55,14 +55,18 @@ export async function findPlacementPolicy(
 /** The pin that the upload updates, or else the newest version of its name. The new pin inherits from `request`. */
 async function findParent(
   consensus: PoolContext['consensus'],
-  { owner = ADMIN_OWNER, name = UNNAMED, pinUpdate = null }: NonNullable<ImportOptions['pin']>,
+  given: NonNullable<ImportOptions['pin']>,
   { signal }: AbortOptions,
 ): Promise<{ readonly record: PinRecord; readonly request: StoredRequest | undefined } | undefined> {
+  const { owner = ADMIN_OWNER, name = UNNAMED, pinUpdate = null } = given
   if (name === UNNAMED && pinUpdate === null) return undefined
 
   // A peer that is behind may not know the named peers.
   const cids = pinUpdate === null ? [] : [pinUpdate]
   const [record] = (await consensus.find(cids, { consistency: 'linearizable', signal }).catch(explainNoLeader)).records
-  if (record === undefined) return (await findVersions(consensus, { owner, name }, 1, { signal }))[0]
-  return { record, request: chooseUpdated(record, { owner, name }) }
+  if (record !== undefined) return { record, request: chooseUpdated(record, { owner, name }) }
+
+  const [newest] = await findVersions(consensus, { owner, name }, 1, { signal })
+  if (newest === undefined || !usesLabel({ kind: 'version', given })) return newest
+  return (await consensus.hasSettings({ owner, name }, { signal })) ? newest : { ...newest, request: undefined }
 }
