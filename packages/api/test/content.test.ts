@@ -72,17 +72,17 @@ describe('endpoints/content.ts', () => {
     expect([...(await records()).keys()]).toEqual([lines(response)[1]?.['cid']])
   })
 
-  it('POST /add never makes an existing pin expire earlier', async () => {
+  it('POST /add gives its expiry to the pin of the same content, as in IPFS Cluster', async () => {
     const add = async (expiry: string): Promise<number | null | undefined> => {
       await send(`${url}/add?${expiry}`, multipart([{ path: 'a', content: 'A' }]))
       return [...(await records()).values()][0]?.pin.expireAtMs
     }
 
     expect(await add('expire-at=2040-01-01T00:00:00Z')).toBe(Date.UTC(2040, 0))
-    expect(await add('expire-at=2039-01-01T00:00:00Z')).toBe(Date.UTC(2040, 0))
+    expect(await add('expire-at=2039-01-01T00:00:00Z')).toBe(Date.UTC(2039, 0))
     expect(await add('expire-at=2041-01-01T00:00:00Z')).toBe(Date.UTC(2041, 0))
     expect(await add('')).toBeNull()
-    expect(await add('expire-in=1h')).toBeNull()
+    expect(await add('expire-at=2042-01-01T00:00:00Z')).toBe(Date.UTC(2042, 0))
   })
 
   it('POST /add pins again when somebody else has changed the pin at the same time', async () => {

@@ -92,7 +92,7 @@ describe('commands/config.ts', () => {
     expect((await config(['api.tls.cert', 'cert.pem'])).stderr).toContain('api.tls.cert needs api.tls.key')
     await config(['api.tls.key', 'key.pem'])
     expect((await config(['ipfs.authFile', 'secret'])).stderr).toContain('ipfs.authFile has no effect')
-    await config(['api.listen', '0.0.0.0:9094'])
+    await config(['ipfs.authFile', 'default'])
     await writeFile(join(directory, 'run.json'), JSON.stringify({ pid: process.pid, api: 'http://127.0.0.1:1' }))
     expect((await config(['name', 'bob'])).stderr).toMatch(/^Restart the peer .* `pinset up --data /u)
   })

@@ -195,7 +195,9 @@ describe('idempotency keys', () => {
     )
     const before = machine.store.rowsRead
     machine.run(pinOp(1, envelope(300)))
-    expect(machine.store.rowsRead - before).toBe(['origin', 'expiry-queue', 'pin', 'owner', 'totals'].length)
+    expect(machine.store.rowsRead - before).toBe(
+      ['origin', 'expiry-queue', 'pin', 'owner', 'totals', 'unique-times'].length,
+    )
   })
 
   it('refuses new keys while the table is full, but never the commands that let old keys expire', () => {

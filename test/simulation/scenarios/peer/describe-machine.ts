@@ -10,6 +10,7 @@ import { NAMES } from '../../../../packages/consensus/src/machine/name-changes.t
 import { decodeUsage } from '../../../../packages/consensus/src/machine/owner-table.ts'
 import { decodePinRecord } from '../../../../packages/consensus/src/machine/pin-table.ts'
 import { TOTALS } from '../../../../packages/consensus/src/machine/totals.ts'
+import { UNIQUE_TIMES } from '../../../../packages/consensus/src/machine/unique-times.ts'
 import type { DecodedEntry } from '../../../../packages/replica/src/codec/entry-codec.ts'
 import { membershipOf } from '../../../../packages/replica/src/codec/membership-codec.ts'
 import type { AppliedEntry, CommandResult } from '../../../../packages/replica/src/state/apply-entry.ts'
@@ -98,6 +99,10 @@ export function describeRow({ table, key, value }: Row): string {
     }
     case 'totals':
       return `totals pins=${TOTALS.decode(value, key).pins}`
+    case 'unique-times': {
+      const bits = Array.from(UNIQUE_TIMES.decode(value, key).taken, (byte) => byte.toString(2)).join('')
+      return `unique-times ${JSON.stringify(textOf(key))} taken=${bits.replaceAll('0', '').length}`
+    }
     case 'idempotency': {
       const { revision, outcome, dueMs } = PIN_KEYS.keys.decode(value, key)
       return `idempotency ${nameOfKey(key)} ${outcome.kind}@${revision} due=${describeTime(dueMs)}`
