@@ -1,7 +1,11 @@
-import { beforeEach, describe, expect, it } from 'vitest'
+import { mkdtemp, open, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 
 import { jsonLines, runCommand } from '../../../test/support/peers/index.ts'
 import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
+import { reportedMode } from '../../../test/support/tools.ts'
 import { against } from './cli-fixture.ts'
 
 const shared = await shareCluster(1, { 'api.requireLogin': true })
@@ -32,6 +36,15 @@ describe('commands/users.ts', () => {
     expect((await pinset(['users', 'rm', 'ci'])).stderr).toBe(
       'pinset: there is no user "ci"; `pinset users ls` lists the users\n',
     )
+  })
+
+  it('add lets only this user read the file that gets the token', async () => {
+    const directory = await mkdtemp(join(tmpdir(), 'pinset-users-'))
+    onTestFinished(() => rm(directory, { recursive: true }))
+    await using file = await open(join(directory, 'token'), 'w', 0o644)
+
+    expect((await pinset(['users', 'add', 'ci'], { stdoutFd: file.fd })).code).toBe(0)
+    expect((await file.stat()).mode & 0o777).toBe(reportedMode(0o600))
   })
 
   it('rm names the users that still have access to the same pins', async () => {

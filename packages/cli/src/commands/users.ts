@@ -16,7 +16,7 @@ import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
 import { lifetime } from '../options/arguments.ts'
 import { someOf } from '../options/names.ts'
-import { passwordFrom } from '../options/secrets.ts'
+import { passwordFrom, restrictOutput } from '../options/secrets.ts'
 import { dateText, quoted, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 
@@ -117,6 +117,8 @@ async function showMe(context: Context): Promise<void> {
 async function addUser(context: Context, name: string, flags: AddFlags): Promise<void> {
   const { scope, owner, expireIn } = flags
   const password = flags.passwordStdin === true ? await passwordFrom(context.io) : undefined
+  if (password === undefined) restrictOutput(context)
+
   const expireAtMs = expireIn === undefined ? null : Date.now() + expireIn
   const user = { name, scope, owner, password, expireAtMs, ...quotaOf(flags) }
   const added = await context.client.addUser({ ...user, visibility: flags.public === true ? 'public' : undefined })
