@@ -29,7 +29,7 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            The leader does not hear the peer {{ $labels.member }}. Check whether its machine runs, start the peer with `pinset up`, and check the
+            The leader does not hear the peer {{ $labels.member }}. Check whether its machine runs, start the peer, and check the
             network. Until then, its pins have one copy less.
 
       - alert: PinsetMemberStuck
@@ -91,7 +91,7 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            Prometheus gets no metrics from {{ $labels.instance }}. Check whether the machine and the peer run, and start the peer with `pinset up`. The
+            Prometheus gets no metrics from {{ $labels.instance }}. Check whether the machine and the peer run, and start the peer. The
             page "Targets" of Prometheus has the exact error.
 
       - alert: PinsetPeerHalted
@@ -160,8 +160,8 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            {{ $labels.instance }} has opened {{ $value | humanizePercentage }} of the files and connections that the system allows. Allow more with
-            `ulimit -n` or `LimitNOFILE=` of systemd, and start the peer again.
+            {{ $labels.instance }} has opened {{ $value | humanizePercentage }} of the files and connections that the system allows. Raise the limit
+            `nofile` of its service or container, and start the peer again.
 
   - name: pinset-content
     rules:

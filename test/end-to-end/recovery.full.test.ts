@@ -83,7 +83,7 @@ describe('pinset cluster recover', { timeout: TIMEOUT_MS }, () => {
       returning.log.includes('the cluster was recovered without this peer'),
     )
     const refused = await returning.cli('pin', 'add', cidOf('too late'))
-    expect(refused).toMatchObject({ code: 2, stderr: expect.stringMatching(/pinset up --force INVITATION/u) })
+    expect(refused).toMatchObject({ code: 2, stderr: expect.stringMatching(/pinset init --force --join INVITATION/u) })
     await returning.stop()
     const invitation = (await survivor.must('invite')).trim()
     await returning.must('init', '--force', '--name', 'back', ...returning.host.initArguments, '--join', invitation)

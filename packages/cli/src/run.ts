@@ -7,9 +7,11 @@
  * Exit codes: 0 done, 1 wrong request, 2 refused by the API, 62 timed out (a change may have taken effect), 128 + N
  * stopped by signal N.
  */
+import { LockedError } from '@pinset/interface'
 import { CommanderError } from 'commander'
 
 import { CommandError, EXIT, exitCodeOf, OutputClosedError } from './command-error.ts'
+import { isInContainer, USE_SECOND_CONTAINER } from './connection/container.ts'
 import { Context } from './context.ts'
 import type { Io } from './io.ts'
 import { usageMessage, withoutMisleadingHelp } from './options/usage-message.ts'
@@ -32,7 +34,7 @@ export async function run(argv: readonly string[], io: Io): Promise<number> {
   const line = argv[0] === 'help' ? [...argv.slice(1), '--help'] : argv
   const onUsageError = (text: string): void => {
     hasExplained = true
-    tell(io, json, usageMessage(text, program, line), 0)
+    tell(io, json, usageMessage(text, program, line, io.env), 0)
   }
   const program = createProgram(context, onUsageError, line[0])
 
@@ -65,6 +67,11 @@ function tell(io: Io, json: boolean, message: string, status: number, details: r
   io.stderr.write(`${text}\n`)
 }
 
+function detailsOf(error: unknown, { env }: Io): readonly string[] {
+  if (error instanceof CommandError) return error.details
+  return error instanceof LockedError && isInContainer(env) ? [USE_SECOND_CONTAINER] : []
+}
+
 /** An error of the client has one of these fields. */
 type Failure = Error & { readonly status?: number; readonly mayHaveTakenEffect?: boolean }
 
@@ -81,13 +88,7 @@ function report(error: unknown, { io, json, timeoutText, hideSecrets }: Context)
     mayHaveTakenEffect,
   }: Failure = error instanceof Error ? error : new Error(String(error))
   const late = `no answer within ${timeoutText}; check \`pinset cluster status\`, or allow more with --timeout`
-  tell(
-    io,
-    json,
-    name === 'TimeoutError' ? late : hideSecrets(message || name),
-    status,
-    error instanceof CommandError ? error.details : [],
-  )
+  tell(io, json, name === 'TimeoutError' ? late : hideSecrets(message || name), status, detailsOf(error, io))
 
   if (error instanceof CommandError) return error.exitCode
   if (name === 'TimeoutError' || status === 504 || mayHaveTakenEffect === true) return EXIT.timedOut

@@ -47,6 +47,21 @@ describe('hints', () => {
     expect(removals.filter((hint) => !/(?:rm|unpublish|unfollow|recover|^verify --replace)$/u.test(hint))).toEqual([])
   })
 
+  it('of a peer, the web page and the alerts name no service, because a machine may be a container', () => {
+    const packages = readdirSync(PACKAGES).filter((name) => name !== 'cli' && existsSync(join(PACKAGES, name, 'src')))
+    const withService = packages.flatMap((name) =>
+      listHints(name)
+        .filter((hint) => /^(?:up|down)\b/u.test(hint))
+        .map(() => name),
+    )
+
+    // The invitation of the page and the refused connection name the container too. `config` describes PINSET_JOIN.
+    expect(withService).toEqual(['client', 'config', 'dashboard'])
+    for (const file of ['monitoring/alerts.yml', 'containers/README.md']) {
+      expect(readFileSync(join(PACKAGES, '..', file), 'utf8')).not.toMatch(/pinset (?:up|down)\b|systemd|systemctl/u)
+    }
+  })
+
   it('make nothing public', () => {
     const packages = readdirSync(PACKAGES).filter((name) => existsSync(join(PACKAGES, name, 'src')))
     expect(packages.flatMap(listHints).filter((hint) => /--public|--allow-secrets/u.test(hint))).toEqual([])

@@ -17,6 +17,7 @@ export const OTHER_VARIABLES: Readonly<Record<string, string>> = {
   PINSET_PEERS: 'The machines of the cluster for `pinset start`, like `--peers`.',
   PINSET_SECRET: 'The prepared secret for `pinset start --peers`.',
   PINSET_SECRET_FILE: 'A file with this secret, like `--secret`.',
+  PINSET_CONTAINER: '`true` in the image. Then only the container runtime starts and stops the peer.',
 }
 /** Set by `bin/pinset.js`. */
 const INTERNAL_VARIABLES = new Set(['PINSET_NODE'])

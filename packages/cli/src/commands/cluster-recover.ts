@@ -4,6 +4,7 @@ import type { RecoveryPlan } from '@pinset/peer'
 
 import { CommandError } from '../command-error.ts'
 import type { Command } from '../command.ts'
+import { isInContainer } from '../connection/container.ts'
 import type { Context } from '../context.ts'
 import { dateText, quoted } from '../output/format.ts'
 import { confirm } from '../views/confirm.ts'
@@ -36,11 +37,13 @@ async function recover(context: Context, { yes = false }): Promise<void> {
 
   const data = context.options.data === undefined ? '' : ` --data ${quoted(context.options.data)}`
   const { peerId, pins, lost, replication } = recovered
+  const isContainer = isInContainer(context.io.env)
+  const rejoin = isContainer ? 'pinset init --force --join INVITATION' : 'pinset up --force INVITATION'
   const lines = [
     `${recovered.name} is now the only peer of the cluster. Next:`,
-    `1. Start it: \`pinset up${data}\``,
+    isContainer ? '1. Start its container.' : `1. Start it: \`pinset up${data}\``,
     `2. Add other machines: \`pinset invite${data}\``,
-    '3. If an old machine comes back, run `pinset up --force INVITATION` there with a new invitation.',
+    `3. If an old machine comes back, run \`${rejoin}\` there with a new invitation.`,
   ]
   if (replication.min > 1) {
     lines.push(

@@ -3,23 +3,12 @@ import { countText } from '@pinset/model'
 
 import { CommandError } from '../command-error.ts'
 import type { Command } from '../command.ts'
+import { isInContainer } from '../connection/container.ts'
 import { findRunningPeer, namedApi } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import { explainDamage } from '../files/backup-pins.ts'
 import { ListFile } from '../files/list-file.ts'
 import { withDataOption } from '../output/format.ts'
-
-const NEXT_STEPS = `The cluster is on hold: it signs nothing, and serves nothing to outsiders or followers. Next:
-1. The backup has no settings of machines. Check the name, addresses and Kubo: \`pinset config\`
-   If other machines must reach your sites and links: \`pinset config api.gateway 0.0.0.0:9098\`
-   A Kubo gives its blocks to everybody, also during the hold.
-2. Start the peer: \`pinset up\`
-3. Copy the content from an old disk: \`pinset state import-blocks DIR\`
-   If it does not fit on this machine, do step 6 first.
-4. Repeat what you have revoked, removed, denied or made private since the backup, and each higher --keep.
-   Old tokens work again at once, and old content is served again after the hold.
-5. End the hold, unless the old cluster still runs: \`pinset cluster resume\`
-6. Add other machines: run \`pinset invite\` here`
 
 export const RESTORE: Command = {
   summary: 'Make a new cluster from a backup',
@@ -57,8 +46,23 @@ async function restore(context: Context, path: string, { force = false, dryRun =
   const { peerId, movedAside } = await initPeer({ directory, env: io.env, mode, force }).catch(explainDamage)
 
   const aside = movedAside === null ? '' : `The files that were there are now in ${movedAside}.\n`
-  const text = `Restored the cluster in ${directory}.\n${aside}${withDataOption(NEXT_STEPS, options.data)}`
+  const nextSteps = withDataOption(nextStepsText(isInContainer(io.env)), options.data)
+  const text = `Restored the cluster in ${directory}.\n${aside}${nextSteps}`
   await context.print({ peerId, directory, movedAside }, text)
+}
+
+function nextStepsText(isContainer: boolean): string {
+  return `The cluster is on hold: it signs nothing, and serves nothing to outsiders or followers. Next:
+1. The backup has no settings of machines. Check the name, addresses and Kubo: \`pinset config\`
+   If other machines must reach your sites and links: \`pinset config api.gateway 0.0.0.0:9098\`
+   A Kubo gives its blocks to everybody, also during the hold.
+2. ${isContainer ? 'Start the container of the peer.' : 'Start the peer: `pinset up`'}
+3. Copy the content from an old disk: \`pinset state import-blocks DIR\`
+   If it does not fit on this machine, do step 6 first.
+4. Repeat what you have revoked, removed, denied or made private since the backup, and each higher --keep.
+   Old tokens work again at once, and old content is served again after the hold.
+5. End the hold, unless the old cluster still runs: \`pinset cluster resume\`
+6. Add other machines: run \`pinset invite\` here`
 }
 
 async function checkBackup(context: Context, file: ListFile): Promise<void> {
@@ -78,8 +82,9 @@ async function checkDirectory({ directory, io, options }: Context, force: boolea
 
   const { hasPeer } = await io.loadPeer()
   if (findRunningPeer(directory) !== null || (!force && (await hasPeer(directory)))) {
+    const stop = isInContainer(io.env) ? 'stop its container' : 'stop it with `pinset down`'
     throw notRestored(
-      `a backup makes a new cluster, but ${directory} contains a peer. To replace this peer, stop it with \`pinset down\`, and use --force`,
+      `a backup makes a new cluster, but ${directory} contains a peer. To replace this peer, ${stop}, and use --force`,
     )
   }
 }

@@ -20,6 +20,7 @@ import { hidePassword } from '@pinset/model'
 import { join } from 'node:path'
 
 import { CommandError } from '../command-error.ts'
+import { isInContainer } from '../connection/container.ts'
 import { findRunningPeer } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import { quoted, visible, withDataOption } from '../output/format.ts'
@@ -117,9 +118,10 @@ async function change(
 
   noteUnused(context, changed, env)
   if (isRunning) {
-    context.note(
-      withDataOption('Restart the peer to use the new value; for a service, run `pinset up`.', context.options.data),
-    )
+    const restart = isInContainer(context.io.env)
+      ? 'Restart the container to use the new value.'
+      : 'Restart the peer to use the new value; for a service, run `pinset up`.'
+    context.note(withDataOption(restart, context.options.data))
   }
 }
 

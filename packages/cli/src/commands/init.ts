@@ -6,6 +6,7 @@ import { aborted } from 'node:util'
 
 import { CommandError } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
+import { isInContainer } from '../connection/container.ts'
 import type { Context } from '../context.ts'
 import type { Io } from '../io.ts'
 import { listenAddresses } from '../options/arguments.ts'
@@ -49,7 +50,10 @@ async function init(context: Context, flags: InitFlags): Promise<void> {
   const { peerId, directory, movedAside, replacedPeerId } = await createPeer(context, { ...flags, mode })
 
   const add = ' Then run `pinset peers add ADDRESS` on a member; `pinset id` prints the address here.'
-  const next = `Start it with \`pinset start\`, or as a service with \`pinset up\`.${mode.kind === 'wait' ? add : ''}`
+  const start = isInContainer(context.io.env)
+    ? 'Start its container.'
+    : 'Start it with `pinset start`, or as a service with `pinset up`.'
+  const next = `${start}${mode.kind === 'wait' ? add : ''}`
   const text = `Created a peer in ${directory}.\n${withDataOption(next, context.options.data)}`
   await context.print({ peerId, directory, movedAside, replacedPeerId }, text)
 }

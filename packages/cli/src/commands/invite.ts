@@ -49,7 +49,7 @@ async function invite(context: Context, name = '', { expireIn, mayBeAway = false
   if (io.stderr.isTTY !== true || context.json) return
   if (io.stdout.isTTY === true) {
     context.note(
-      'On the new machine, run `pinset up INVITATION` with this text. Keep the text secret: whoever has it can join.',
+      'On the new machine, run `pinset up INVITATION` with this text; a container takes it in PINSET_JOIN. Keep the text secret: whoever has it can join.',
     )
   }
 

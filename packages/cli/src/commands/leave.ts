@@ -1,6 +1,7 @@
 /** `pinset leave`. */
 import { CommandError } from '../command-error.ts'
 import type { Command } from '../command.ts'
+import { isInContainer } from '../connection/container.ts'
 import type { Context } from '../context.ts'
 import { withDataOption } from '../output/format.ts'
 import { takeDown } from '../service/this-machine.ts'
@@ -24,17 +25,23 @@ async function leave(context: Context, { force = false }): Promise<void> {
     )
   }
 
+  const isContainer = isInContainer(context.io.env)
+  const stop = isContainer ? 'stop its container' : 'run `pinset down`'
   const client = context.connect({ data: directory })
   const { peerId, members, relation } = await client.cluster()
-  if (relation === 'joining') throw new CommandError('this peer is in no cluster yet; to stop it, run `pinset down`')
+  if (relation === 'joining') throw new CommandError(`this peer is in no cluster yet; to stop it, ${stop}`)
   if (relation === 'member') {
     if (members.length === 1) {
-      throw new CommandError(
-        'this is the only peer of its cluster, so its pins would be lost. To stop it, run `pinset down`',
-      )
+      throw new CommandError(`this is the only peer of its cluster, so its pins would be lost. To stop it, ${stop}`)
     }
     const what = members.find((member) => member.peerId === peerId)?.name || peerId
     await removeWithReport(context, client, { peer: peerId, what, force })
+  }
+
+  // This command would end with the peer, and the runtime would start the container again.
+  if (isContainer) {
+    const text = `this peer has left the cluster. Now remove its container. Its files are still in ${directory}.`
+    return await context.print({ left: peerId, data: directory }, text)
   }
 
   await takeDown(directory, signal).catch((cause: Error) => {

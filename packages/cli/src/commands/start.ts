@@ -6,6 +6,7 @@ import { aborted, promisify } from 'node:util'
 
 import { CommandError } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
+import { isInContainer } from '../connection/container.ts'
 import { waitForStop } from '../connection/stop-peer.ts'
 import { signInUrl } from '../connection/target.ts'
 import type { Context } from '../context.ts'
@@ -71,7 +72,9 @@ export async function runPeer(context: Context, bootstrap: Bootstrap): Promise<v
   try {
     const { api, peerId, addresses } = running
     await context.print({ pid: process.pid, peerId, api, addresses }, `pinset ready: ${api}`)
-    if (context.isTerminal) {
+    if (context.isTerminal && isInContainer(env)) {
+      context.note('For the web page, get a token in this container: `pinset users add me --scope admin`')
+    } else if (context.isTerminal) {
       context.note('Open this address in a browser on this machine. Press Ctrl-C to stop the peer.')
       context.note(`As an administrator: ${signInUrl(context.directory)}`)
     }

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import { CommandError, EXIT } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
+import { isInContainer, USE_SECOND_CONTAINER } from '../connection/container.ts'
 import { stopPeer } from '../connection/stop-peer.ts'
 import { findRunningPeer, signInUrl } from '../connection/target.ts'
 import type { Context } from '../context.ts'
@@ -53,6 +54,9 @@ export const DOWN: Command = {
   async run(context) {
     const { directory, options, signal } = context
     if (options.api !== undefined) throw new CommandError('run this command on the machine of the peer, without --api')
+    if (isInContainer(context.io.env)) {
+      throw new CommandError('nothing was stopped, because the container would start again; stop the container instead')
+    }
 
     const explaining = setTimeout(() => context.note(SLOW_STOP), SLOW_STOP_MS)
     const stopped = await takeDown(directory, signal).finally(() => clearTimeout(explaining))
@@ -66,6 +70,13 @@ export const DOWN: Command = {
 
 async function up(context: Context, given: string | undefined, flags: UpFlags): Promise<void> {
   const { directory, io, signal } = context
+  const isContainer = isInContainer(io.env)
+  if (isContainer && findRunningPeer(directory) !== null) {
+    throw new CommandError('the peer runs already; to use new settings, restart its container', {
+      details: ['To replace the peer, use `pinset init --force --join INVITATION`.', USE_SECOND_CONTAINER],
+    })
+  }
+
   const invitation = given ?? (io.env['PINSET_JOIN'] || undefined)
   const bootstrap = await bootstrapFrom(flags, io)
   if (bootstrap !== undefined && invitation !== undefined) {
@@ -74,11 +85,12 @@ async function up(context: Context, given: string | undefined, flags: UpFlags): 
 
   const { peers, secret = '' } = flags
   const startOptions = peers === undefined ? [] : ['--peers', peers, '--secret', resolve(secret)]
-  const services = flags.foreground === true ? [] : listServices(directory, startOptions)
+  const isForeground = flags.foreground === true || isContainer
+  const services = isForeground ? [] : listServices(directory, startOptions)
   const prepare = (): Promise<void> => preparePeer(context, flags, { invitation, bootstrap })
   if (services.length === 0) {
     await prepare()
-    if (flags.foreground !== true) context.note('This system has no service manager, so the peer runs here.')
+    if (!isForeground) context.note('This system has no service manager, so the peer runs here.')
     return await runPeer(context, bootstrap)
   }
 

@@ -24,6 +24,7 @@ import { pathToFileURL } from 'node:url'
 
 import { CommandError } from '../command-error.ts'
 import { quoted } from '../output/format.ts'
+import { isInContainer } from './container.ts'
 import { fetchOverHttp } from './http.ts'
 
 const USUAL_API = 'http://127.0.0.1:9094'
@@ -73,6 +74,10 @@ export function targetOf(options: TargetOptions, env: Environment): ClientInit {
 
   const url = findLocalApi(directory)
   if (url !== undefined) return { ...withToken(url, localToken(directory)), fetch: createLocalFetch(directory, url) }
+
+  if (isInContainer(env)) {
+    throw new CommandError(`no peer is running in ${directory}; start its container, and run the command in there`)
+  }
 
   // Commands in the message need the option only for another directory than the usual one.
   const data = directory === dataDirectoryOf({}, env) ? '' : ` --data ${quoted(directory)}`

@@ -1,6 +1,8 @@
 /** Explains a wrong command line, with the messages of commander. */
+import type { Environment } from '@pinset/config'
 import type { Command } from 'commander'
 
+import { isInContainer } from '../connection/container.ts'
 import { commandText } from '../output/format.ts'
 import { isContentAddress } from './names.ts'
 
@@ -27,12 +29,22 @@ const ADVICE = new Map([
   ['upload', '`pinset add`'],
 ])
 
+const CONTAINER_ADVICE = new Map([
+  ...ADVICE,
+  ['daemon', '`pinset start` as the command of the container'],
+  ['join', 'the variable PINSET_JOIN of a new container'],
+  ['logs', 'your container runtime, such as `docker logs`'],
+  ['restart', 'your container runtime, such as `docker restart`'],
+  ['service', 'the restart policy of the container'],
+  ['stop', 'your container runtime, such as `docker stop`'],
+])
+
 /** commander guesses by spelling, so it would answer `run` with `rm`. */
 const HARMFUL_GUESS =
   / \(Did you mean [^)]*\b(?:rm|gc|down|leave|recover|un\w+|all|force|keep|replace|delete|remove)\b[^)]*\)/u
 
 /** The message of commander, without its repetition of the argument, and with what to do next. */
-export function usageMessage(text: string, program: Command, argv: readonly string[]): string {
+export function usageMessage(text: string, program: Command, argv: readonly string[], env: Environment): string {
   const message = text
     .trim()
     .replace(/^error: /u, '')
@@ -50,7 +62,8 @@ export function usageMessage(text: string, program: Command, argv: readonly stri
 
   const { path } = findCommand(program, argv)
   const unknown = /^unknown command '(.*?)'/su.exec(message)?.[1] ?? ''
-  if (path === 'pinset' && ADVICE.has(unknown)) return `unknown command '${unknown}'; use ${ADVICE.get(unknown)}`
+  const advice = (isInContainer(env) ? CONTAINER_ADVICE : ADVICE).get(unknown)
+  if (path === 'pinset' && advice !== undefined) return `unknown command '${unknown}'; use ${advice}`
   if (path === 'pinset pin' && isContentAddress(unknown)) {
     return `to pin it, use ${commandText('pin add', undefined, unknown)}`
   }

@@ -1,7 +1,11 @@
-/** What users of the program `pinset` should do about each diagnosis of the Raft library. */
+/**
+ * What users of the program `pinset` should do about each diagnosis of the Raft library. The peer may run as a service
+ * or in a container, so the advice does not say how to start or stop it.
+ */
 import type { Diagnosis, DiagnosisCode } from '@pinset/interface'
 
 const NEW_INVITATION = 'run `pinset invite` on a member to get a new one'
+const REJOIN = 'stop the peer, run `pinset init --force --join INVITATION`, and start it again'
 const RECOVER_OR_RESTORE =
   'run "pinset cluster recover" on a peer with a sound state, or restore a backup with "pinset cluster restore FILE"'
 
@@ -16,8 +20,8 @@ const ADVICE: { readonly [Code in DiagnosisCode]: (facts: Diagnosis<Code>) => st
   'other-secret': () =>
     'Then you need a new invitation. With --peers or --secret, give all machines the same secret. Also check that this is not the port of an IPFS node',
   'split-cluster': () =>
-    'Keep one of them: run `pinset invite` there, and then `pinset up --force INVITATION` on the peers of the other one',
-  'copied-directory': () => 'To make a copied machine a further member, run "pinset up --force INVITATION" there',
+    `Keep one of them, and run \`pinset invite\` there. On each machine of the other one, ${REJOIN}`,
+  'copied-directory': () => `To make a copied machine a further member, ${REJOIN}`,
   'other-database': () => 'Remove it with "pinset peers rm" on a member, and then invite it again',
 
   // Changes of the membership.
@@ -29,7 +33,7 @@ const ADVICE: { readonly [Code in DiagnosisCode]: (facts: Diagnosis<Code>) => st
   'cluster-full': ({ name }) => `see \`pinset peers rm --help\` to make room for ${name}`,
   'name-in-use': () => 'Stop that member, or give the new peer another name with PINSET_NAME',
   'other-cluster': () => 'only a new peer (pinset init) can be added to this one',
-  'other-epoch': () => 'Run `pinset invite` here, and then `pinset up --force INVITATION` on its machine',
+  'other-epoch': () => `Run \`pinset invite\` here. On its machine, ${REJOIN}`,
   'last-voter': () => 'Give another peer a vote first: `pinset invite`, or `pinset peers set PEER vote on`',
   'voter-needed': ({ peerId }) => `\`--force\` (HTTP: \`?force=true\`) removes ${peerId} anyway`,
 
@@ -41,11 +45,11 @@ const ADVICE: { readonly [Code in DiagnosisCode]: (facts: Diagnosis<Code>) => st
     'To bring this one back, run `pinset peers add ADDRESS` on a member; `pinset id` shows the address here',
   'left-behind': () =>
     'To bring this machine back, save its pins with `pinset state export FILE`, ' +
-    'run `pinset invite` on a member, and then `pinset up --force INVITATION` here',
+    `and run \`pinset invite\` on a member. Here, ${REJOIN}`,
   'members-silent': ({ peerId }) =>
     'If all of them were replaced, and the new members cannot reach this peer, ' +
-    `remove ${peerId} on a member, and run "pinset up --force INVITATION" here. Otherwise, start them`,
-  halted: () => 'If it halts again, run `pinset invite` on another peer, and then `pinset up --force INVITATION` here',
+    `remove ${peerId} on a member; here, ${REJOIN}. Otherwise, start them`,
+  halted: () => `If it halts again, run \`pinset invite\` on another peer. Here, ${REJOIN}`,
   'states-disputed': () =>
     'If that does not help, choose the state to keep, and run "pinset peers set NAME vote off" for the other voters',
   'state-outvoted': () => 'Then run `pinset verify --replace` on its machine, to give it the state of the majority',
@@ -65,7 +69,7 @@ const ADVICE: { readonly [Code in DiagnosisCode]: (facts: Diagnosis<Code>) => st
     'in a new data directory, with "pinset cluster restore FILE"',
   'waiting-for-snapshot': () => `If they elect no leader, ${RECOVER_OR_RESTORE}`,
   'no-snapshot': () => RECOVER_OR_RESTORE,
-  'removed-without-state': () => 'run "pinset up --force INVITATION" to join again',
+  'removed-without-state': () => 'run `pinset init --force --join INVITATION` to join again',
 }
 
 /** Pinset's `Advise`. The peer gives it to the library; the command and the web page use it to explain a status. */

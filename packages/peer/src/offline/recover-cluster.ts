@@ -117,20 +117,20 @@ function explainObstacle(obstacle: RecoveryObstacle): string {
     const name = nameOf(obstacle.member)
     return (
       `the cluster was recovered on ${name} already, without this peer. To bring this machine back, ` +
-      'run `pinset invite` there, and then `pinset up --force INVITATION` here. ' +
+      'run `pinset invite` there, and then `pinset init --force --join INVITATION` here. ' +
       `If that recovery was a mistake, stop ${name}, and run this command again`
     )
   }
 
   const names = obstacle.voters.map(nameOf)
   if (obstacle.kind === 'may-resume') {
-    return `nothing has changed, because ${names.join(' and ')} could go on as a second cluster. Run \`pinset down\` there, and try again`
+    return `nothing has changed, because ${names.join(' and ')} could go on as a second cluster. Stop the peer there, and try again`
   }
-  if (names.length === 0) return 'nothing has changed, because this peer needs no other one. Start it with `pinset up`'
+  if (names.length === 0) return 'nothing has changed, because this peer needs no other one. Start it again'
 
   const [verb, those] = names.length === 1 ? ['answers', 'that peer'] : ['answer', 'those peers']
   return (
     `nothing has changed, because the cluster is not lost: ${names.join(' and ')} still ${verb}. ` +
-    `Start this peer with \`pinset up\`. To give up ${names.join(' and ')} anyway, stop ${those} first`
+    `Start this peer again. To give up ${names.join(' and ')} anyway, stop ${those} first`
   )
 }

@@ -131,7 +131,7 @@ function summarize(): Summary {
       tone: 'warning',
       title: 'Sign in again',
       detail:
-        'The peer has stopped or restarted. First make sure that it runs, with `pinset up`. Then open the link that this command prints, or reload this page.',
+        'The peer has stopped or restarted. First make sure that it runs. Then open `sign-in.html` in its data directory, or reload this page.',
     }
   }
 
@@ -141,7 +141,7 @@ function summarize(): Summary {
     return {
       tone: 'problem',
       title: `${here === undefined ? 'This machine' : nameOf(here)} does not answer`,
-      detail: `This page needs it to show the cluster. Start it again with \`pinset up\`, and the page continues by itself.${othersText(status)}`,
+      detail: `This page needs it to show the cluster. Start its peer again, and the page continues by itself.${othersText(status)}`,
     }
   }
   if (status === undefined) return CONNECTING

@@ -45,7 +45,7 @@ function describeSilent(member: MemberStatus, { status }: Machines): State {
 
   const mayRemove = quorum.reachable >= quorum.size && !member.mayBeAway
   const removal = mayRemove ? ' If it is gone for good, an administrator can remove it here.' : ''
-  return failed(`No answer${since}`, `Check its power and its network, and run \`pinset up\` there.${removal}`)
+  return failed(`No answer${since}`, `Check its power and its network, and start its peer.${removal}`)
 }
 
 function describeRunning(member: MemberStatus, { status, peers }: Machines): State {

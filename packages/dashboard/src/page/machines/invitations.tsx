@@ -122,6 +122,9 @@ function JoinCommand(props: CreatedInvitation & { readonly before: readonly Peer
         can join, and read or remove all files. You cannot see it again.
       </p>
       <Copyable noun="command" text={`pinset up --name ${name} ${token}`} />
+      <p class="soft">
+        A container takes the last word in <code>PINSET_JOIN</code>, and the name in <code>PINSET_NAME</code>.
+      </p>
       {members.every(({ addresses }) => addresses.every(isPrivateAddress)) && (
         <p class="soft">
           It works only in the local network. For a machine outside, first forward a port on your router, and set{' '}
