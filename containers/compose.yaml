@@ -1,13 +1,4 @@
-# Three peers on one computer, to try Pinset, with Prometheus and Grafana:
-#
-#   echo "PINSET_SECRET=$(openssl rand -hex 32)" > containers/.env     # only once
-#   docker compose --file containers/compose.yaml up
-#
-# Grafana is at http://localhost:3000. The web page of Pinset at http://localhost:9094 asks for a token. This command prints one:
-#
-#   docker compose --file containers/compose.yaml exec alice pinset users add me
-#
-# Stop one peer and watch the others go on: docker compose --file containers/compose.yaml stop bob
+# Three peers on one computer, to try Pinset, with Prometheus and Grafana. README.md explains how to use this file.
 name: pinset
 
 x-peer: &peer
@@ -20,12 +11,10 @@ x-peer: &peer
   command: [pinset, start]
   environment:
     PINSET_PEERS: alice,bob,carol
-    PINSET_SECRET: ${PINSET_SECRET:?is missing; the first lines of compose.yaml say how to make it}
-    PINSET_API_LISTEN: 0.0.0.0:9094
-    PINSET_API_GATEWAY: 0.0.0.0:9098
+    PINSET_SECRET: ${PINSET_SECRET:?is missing; containers/README.md says how to make it}
     PINSET_API_LINK_URL: http://localhost:9098
   healthcheck:
-    test: [CMD, node, --eval, "fetch('http://127.0.0.1:9094/ready').then(({ ok }) => process.exit(ok ? 0 : 1))"]
+    test: [CMD, pinset, id]
     interval: 10s
     start_period: 2m
 
@@ -51,23 +40,30 @@ services:
     volumes:
       - carol:/data
 
-  # Runs beside a peer. At the first start, it makes a token for Prometheus.
+  # At the first start, it makes a token for Prometheus. This takes some attempts while the peers find each other.
   token:
     <<: *peer
     restart: 'no'
-    network_mode: service:alice
-    pid: service:alice
+    environment:
+      PINSET_API: http://alice:9094
     healthcheck:
       disable: true
     command:
       - sh
       - -c
-      - '[ -s /shared/token ] || pinset users add prometheus --scope read >/shared/token'
+      - |
+        for attempt in $$(seq 100); do
+          # Prometheus runs as another user. Only its container has this volume.
+          [ -s /shared/token ] && exec chmod 644 /shared/token
+          export PINSET_TOKEN="$$(cat /data/local.token)"
+          pinset users rm prometheus 2>/dev/null
+          pinset users add prometheus --scope read >/shared/token || sleep 3
+        done
+        exit 1
     depends_on:
-      alice:
-        condition: service_healthy
+      - alice
     volumes:
-      - alice:/data
+      - alice:/data:ro
       - shared:/shared
 
   prometheus:

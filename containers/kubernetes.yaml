@@ -1,7 +1,4 @@
-# Three peers on Kubernetes. docs/guide/unattended.md explains how to use this file, and how far it was checked.
-#
-#   kubectl create secret generic pinset --from-literal=secret="$(openssl rand -hex 32)"
-#   kubectl apply --filename containers/kubernetes.yaml
+# Three peers on Kubernetes. README.md explains how to use this file, and how far it was checked.
 
 # Gives each pod a DNS name, such as pinset-0.pinset.
 apiVersion: v1

@@ -21,9 +21,10 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 90
     # .ci/run installs its tools as root on Debian, and builds Kubo with Go. The tests create network namespaces.
+    # Podman cannot keep its layers on the overlay file system of this container, so /tmp is a volume.
     container:
       image: golang:1.26-bookworm
-      options: --privileged --init
+      options: --privileged --init --volume /tmp
     steps:
       - uses: actions/checkout@v5
         with:
@@ -39,6 +40,12 @@ jobs:
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - if: github.event_name == 'push' || github.event_name == 'pull_request'
         run: .ci/run
+      # Compose and Kubernetes come from conda-forge.
+      - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
         run: npm run verify:full
 

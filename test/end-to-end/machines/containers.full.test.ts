@@ -1,6 +1,6 @@
 /**
  * Runs the commands, variables and probes of containers/ on machines with DNS names. Only the place of the data
- * directory differs. No container runtime takes part.
+ * directory differs. No container runtime takes part; installation/containers.full.test.ts has one.
  */
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
