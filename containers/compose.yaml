@@ -40,7 +40,7 @@ services:
     volumes:
       - carol:/data
 
-  # At the first start, it makes a token for Prometheus. This takes some attempts while the peers find each other.
+  # At the first start, this service makes a token for Prometheus. This takes some attempts while the peers find each other.
   token:
     <<: *peer
     restart: 'no'
