@@ -41,7 +41,7 @@ const PAUSES = 4
 const PAUSE_MS = 1000
 /** The garbage collector alone changes the memory by less than this. */
 const MAX_GROWTH_MIB = 100
-/** The hash functions of `pinset add` that Node.js lacks, after the usual function. */
+/** The default hash function comes first. The others are those of `pinset add` that Node.js lacks. */
 const HASHES = ['sha2-256', 'blake3', 'blake2b-256']
 /** The most CPU time for a download with another hash function, as a multiple of that with sha2-256. */
 const MAX_HASH_RATIO = 2

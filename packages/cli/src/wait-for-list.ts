@@ -61,7 +61,7 @@ export interface ListWaitOptions {
    * @default 30000
    */
   readonly graceMs?: number
-  /** What the command could not copy from the source. It knows more about these pins than the peers. */
+  /** The pins that the command could not copy from the source. Its reasons are more exact than those of the peers. */
   readonly notCopied?: CopyFailure | undefined
 }
 
@@ -134,7 +134,7 @@ class ListWait {
     this.#total = this.missing.size
   }
 
-  /** Whether each missing pin was not copied because it does not fit. Then a wait is in vain. */
+  /** Whether each missing pin was not copied because it does not fit. Then waiting cannot help. */
   get lacksOnlyRoom(): boolean {
     const withoutRoom = this.#notCopied?.withoutRoom
     return [...this.missing].every(([cid, { copies }]) => copies === 0 && withoutRoom?.has(cid) === true)

@@ -157,7 +157,7 @@ export type UnpinResult = Pick<PinResult, 'pin' | 'revision'>
 export interface ClientAddOptions extends Omit<AddOptions, 'joinsRoots' | 'onImported' | 'separateAttributes'> {
   /**
    * Options of the new requests. With a name, the upload must be one file or folder. It is a new version. It inherits
-   * the other options if the name has settings, or gets them from `keep`, `source` or `visibility`.
+   * the missing options only if the name has settings, or if the call gives `keep`, `source` or `visibility`.
    */
   readonly pin?: Partial<Omit<PinOptions, 'mode' | 'pinUpdate'>> & VersionOptions
   /**

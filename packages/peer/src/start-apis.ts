@@ -69,7 +69,7 @@ export async function startApis(options: StartOptions): Promise<{ readonly api: 
 
   const start = async (name: UserApiName, address: string): Promise<string> => {
     const { host, port: wanted } = apiAddress(address)
-    // The command `ipfs` and the proxy of IPFS Cluster use no TLS, so only other machines get it from the proxy.
+    // On loopback, the proxy has no TLS, because the command `ipfs` and the clients of IPFS Cluster's proxy use none.
     const tls = name === 'ipfsProxy' && isLoopback(host) ? null : findTlsFiles(options)
     const url = await listenOn(options, name, wanted, (port) => create(name, { host, port, tls }))
     if (!isLoopback(host) && tls === null) {

@@ -63,7 +63,7 @@ export async function carResponse(request: CarRequest, getBlock: GetBlock): Prom
   }
 }
 
-/** Walks the path, and lists the blocks that this has needed. */
+/** Walks the path. `proof` lists the blocks that the walk has read. */
 async function provePath(getBlock: GetBlock, { root, names }: CarRequest): Promise<WalkedPath & { proof: CID[] }> {
   const proof: CID[] = []
   const record: GetBlock = (cid) => {

@@ -31,7 +31,7 @@ export interface Command extends Policy {
   /** The long name for each short name. */
   readonly aliases?: Readonly<Record<string, string>>
   /**
-   * The options that would change the result in Kubo, and that Pinset lacks. Each has the reason why it must be off.
+   * The options that would change the result in Kubo, and that Pinset lacks. The value is the reason in the error.
    */
   readonly refused?: Readonly<Record<string, string>>
   /** The response is the content itself, so the option `encoding` has no effect. */

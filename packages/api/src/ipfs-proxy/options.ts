@@ -77,7 +77,7 @@ function effectiveOptions(command: Command, options: Options, query: URLSearchPa
   return effective
 }
 
-/** Returns the reason if the result would be wrong without this option, and Pinset does not implement it. */
+/** Returns the reason to refuse an option that Pinset lacks, if ignoring it would give a wrong result. */
 function findRefusal(command: Command, name: string, value: string): string | undefined {
   if (name === 'encoding') return value === 'json' || command.sendsBytes ? undefined : 'the only encoding is json'
   if (Object.hasOwn(command.query ?? {}, name)) return undefined

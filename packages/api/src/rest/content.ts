@@ -51,8 +51,8 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
     }
 
     const noPin = query.noPin === true
-    // The parts of one upload repeat the options of its pin, which its last request makes.
-    if (noPin && query.uploadId === undefined) checkNeedsNoPin(pinOptions, query.shard === true)
+    // Each part of an upload repeats the options of the pin, although only the last request creates this pin.
+    if (noPin && query.uploadId === undefined) refusePinOptions(pinOptions, query.shard === true)
     checkCanPinFiles(cluster)
     if (!noPin) cluster.checkPinOptions({ ...DEFAULT_PIN_OPTIONS, ...pinOptions })
 
@@ -187,8 +187,8 @@ function isRoot(entry: AddedEntry, options: AddOptions): boolean {
   return options.wrapWithDirectory === true ? entry.path === '' : !entry.path.includes('/')
 }
 
-/** Clients of IPFS Cluster send most of these options always, with an empty value. */
-function checkNeedsNoPin(options: Omit<VersionRequest, 'cid'>, isSharded: boolean): void {
+/** For `no-pin`. Empty values pass, because clients of IPFS Cluster always send most of these options. */
+function refusePinOptions(options: Omit<VersionRequest, 'cid'>, isSharded: boolean): void {
   const isGiven = {
     name: options.name,
     'a replication factor': options.replicationFactorMin || options.replicationFactorMax,

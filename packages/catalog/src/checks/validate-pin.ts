@@ -27,7 +27,7 @@ import { parseGivenPeerId } from './given-peer-id.ts'
  */
 export function validatePinRequest<Request extends PinRequest>(request: Request, nowMs?: number): Request {
   checkCid(request.cid)
-  checkNoPiece(request.cid)
+  checkNotFilecoin(request.cid)
   checkPinOptions(request, nowMs)
   checkText('the owner', request.owner ?? ADMIN_OWNER, USER_LIMITS.maxNameBytes)
 
@@ -54,7 +54,7 @@ export function checkCid({ multihash }: CID): void {
 /** The hash functions of Filecoin's pieces, in both versions of their CID, and of its sealed sectors. */
 const FILECOIN_HASHES = new Set([0x1011, 0x1012, 0xb401])
 
-function checkNoPiece({ multihash }: CID): void {
+function checkNotFilecoin({ multihash }: CID): void {
   if (FILECOIN_HASHES.has(multihash.code)) {
     refuse('this CID names a piece or a sector of Filecoin, which no IPFS node can fetch; use the CID of its payload')
   }

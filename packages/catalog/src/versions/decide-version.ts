@@ -178,7 +178,7 @@ function placePin(read: ReadName, next: PinRequest, { isNew = false, onlyAdds = 
   return { ...append(read, request), moved: isPlain && same.version === UNNUMBERED ? [same] : [] }
 }
 
-/** With weaker options, the CID of the newest version becomes another version. Only a label lets it get weaker. */
+/** With weaker options, the CID of the newest version becomes another version. A label changes it in place instead. */
 function placeVersion(read: ReadName, next: PinRequest, { onlyAdds = false }: Options): Placed {
   const { newest, number } = read
   if (newest?.cid.equals(next.cid) !== true) return append(read, next)

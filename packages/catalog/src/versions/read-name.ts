@@ -85,7 +85,8 @@ export async function readName(view: PinsetView, wanted: Wanted, options: Option
   const same = newestRequest(record, (each) => each.owner === owner && each.name === name && hasDate(each))
   const isLabel = settings === undefined && (name === UNNAMED || usesLabel(wanted))
   const isPlain = kind === 'pin' && isLabel
-  const stronger = isLabel && speaksForPin(wanted, options) ? findStronger(record, { ...given, owner, name }) : []
+  const stronger =
+    isLabel && affectsOtherRequests(wanted, options) ? findStronger(record, { ...given, owner, name }) : []
   const { revision } = view
   const read = { kind, given, owner, name, revision, settings, isLabel, isPlain, record, same, updated, stronger }
   if (name === UNNAMED) {
@@ -101,7 +102,7 @@ export async function readName(view: PinsetView, wanted: Wanted, options: Option
   return { ...read, newest: found?.request, newestPin: found?.record.pin, number }
 }
 
-/** Whether the call gives no settings to a name that has none. The copies alone do not become a setting. */
+/** Whether a name without settings stays a label after this call. A number of copies alone creates no settings. */
 export function usesLabel({
   kind,
   given,
@@ -114,12 +115,15 @@ export function usesLabel({
 }
 
 /** False if the call asks for a separate request. A token that only adds gets `isNew` without asking for it. */
-function speaksForPin(wanted: Wanted, { isFeature = false, isNew = false, onlyAdds = false }: Options): boolean {
+function affectsOtherRequests(
+  wanted: Wanted,
+  { isFeature = false, isNew = false, onlyAdds = false }: Options,
+): boolean {
   if (isFeature || wanted.given.createdMs) return false
   return usesLabel(wanted) && (onlyAdds || !isNew)
 }
 
-/** A pin without a name means the owner's only request for its CID, unless the name of this request has settings. */
+/** The request that a pin without a name changes: the owner's only request for the CID, if its name is a label. */
 async function findOnlyLabel(
   view: PinsetView,
   { record, owner, stronger: [only] }: Pick<ReadName, 'record' | 'owner' | 'stronger'>,

@@ -1,7 +1,7 @@
 /**
  * In IPFS Cluster, a call replaces the options of a pin. Here, the pin has the strongest options of its requests. So an
- * older request could take the effect from an expiry, a replication factor or a mode. A call that uses its name as a
- * label replaces such a request, or is refused.
+ * expiry, a lower factor or the mode `direct` would have no effect beside an older, stronger request. A call whose name
+ * is a label replaces that request, or is refused.
  */
 import { type PinRecord, RefusedError, type StoredRequest, UNNAMED, type VersionRequest } from '@pinset/interface'
 import { isWeaker, withFactors } from '@pinset/model'
@@ -17,9 +17,9 @@ export function findStronger(
   const { owner, name, mode = 'recursive', expireAtMs = null } = given
   const chosenFor = (each: StoredRequest): StoredRequest => ({ ...each, ...withFactors(each, given), mode, expireAtMs })
 
-  const isMeant = (each: StoredRequest): boolean =>
+  const isAffected = (each: StoredRequest): boolean =>
     each.owner === owner && each.successor === undefined && (name === UNNAMED || [name, UNNAMED].includes(each.name))
-  return record?.requests.filter((each) => isMeant(each) && isWeaker(chosenFor(each), each)) ?? []
+  return record?.requests.filter((each) => isAffected(each) && isWeaker(chosenFor(each), each)) ?? []
 }
 
 /** Returns the error for a call whose options would have no effect because of this request. */

@@ -1,4 +1,4 @@
-/** A small file has its date in its only block. So a release with new dates shares nothing with the previous one. */
+/** A small file has its date in its only block. So a version with new dates stores all small files again. */
 
 import { waitBriefly } from '@pinset/resources'
 import { diffTrees } from '@pinset/unixfs'
@@ -32,7 +32,7 @@ export async function noteNewDates(context: Context, before: CID, after: CID): P
 
   if (redated > SAMPLE_FILES / 2) {
     context.note(
-      'many files have only another date or other permissions, so small files are stored again; with --no-preserve, later versions share them',
+      'many files differ only in their date or permissions, so small files are stored again; with --no-preserve, later versions share them',
     )
   }
 }

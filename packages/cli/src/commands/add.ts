@@ -228,7 +228,7 @@ function checkArguments({ options }: Context, paths: readonly string[], flags: A
   }
 }
 
-/** @throws {CommandError} when one option takes the effect from another. */
+/** @throws {CommandError} when an option would have no effect because of another option. */
 function checkFlags(flags: AddFlags): void {
   if (flags.wait === true && !flags.pin) throw new CommandError('--wait needs a pin; leave out --wait or --no-pin')
   if (flags.wait === false && flags.waitTimeout !== undefined) {

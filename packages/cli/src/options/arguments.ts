@@ -161,9 +161,9 @@ export const OWNER_OPTION = {
 } as const
 
 /**
- * For a command that has got no pin, and then works on the pins of all owners.
+ * Call this if the user has named no pin. The command then works on the pins of all owners.
  *
- * @throws {CommandError} when it has got `--owner`.
+ * @throws {CommandError} when `--owner` is given.
  */
 export function checkNoOwner({ options }: { readonly options: { readonly owner?: string | undefined } }): void {
   if (options.owner !== undefined) {

@@ -165,7 +165,7 @@ export class PinNames {
     return (await this.requests({ cid })).length > 0 ? undefined : `the same content is pinned as ${other.toString()}`
   }
 
-  /** The name `photos/notes.txt` comes before this path in the name `photos`. Says so if both names exist. */
+  /** A pin with the name `photos/notes.txt` hides the file `notes.txt` of the pin `photos`. Says so if both exist. */
   async #noteHiddenPath({ request, path }: FoundPin): Promise<void> {
     if (request === undefined) return
 

@@ -31,7 +31,8 @@ export async function notePrivate(context: Context, flags: PinFlags, pin: Pin): 
   }
   if (pin.visibility !== 'private') return
 
-  const unasked = pin.origins.length > 0 && pin.bytes === undefined ? await unaskedText(context, pin) : undefined
+  const unasked =
+    pin.origins.length > 0 && pin.bytes === undefined ? await describeUnusedOrigins(context, pin) : undefined
   if (unasked !== undefined) {
     context.note(`${unasked}; if the content is public elsewhere, --public --allow-secrets fetches and publishes it`)
   } else if (flags.private !== true && context.isTerminal) {
@@ -39,8 +40,8 @@ export async function notePrivate(context: Context, flags: PinFlags, pin: Pin): 
   }
 }
 
-/** Undefined if an origin of this private pin is asked. A Kubo asks the origins that are IPFS nodes. */
-async function unaskedText({ client }: Context, { origins }: Pin): Promise<string | undefined> {
+/** Says why no origin of this private pin is used. Undefined if one is: a Kubo asks origins that are IPFS nodes. */
+async function describeUnusedOrigins({ client }: Context, { origins }: Pin): Promise<string | undefined> {
   // The pin is recorded, so a failure of this question must not fail the command.
   const peer = await client.id().catch(() => undefined)
   if (peer?.ipfs?.servesEverybody !== true) return 'the built-in IPFS node asks no origin for a private pin'
@@ -80,7 +81,7 @@ export function noteNewExpiry(context: Context, before: readonly ListedRequest[]
 }
 
 /**
- * A pin has only the metadata of its command, as in IPFS Cluster. Warns if its name had others for this CID.
+ * A pin has only the metadata of its command, as in IPFS Cluster. Warns if the name had more metadata for this CID.
  *
  * @param before - some requests from before the command.
  */

@@ -7,7 +7,7 @@ import type { GlobalPinInfo, PeerId, PinInfo } from '@pinset/interface'
 import { CHECK_THE_CID, FETCHING_STATUSES, nameOf, ROUTING_IS_OFF } from '@pinset/model'
 import { OVER_QUOTA } from '@pinset/tracker'
 
-/** The old node is also that of a peer which has changed between the built-in node and a Kubo. */
+/** `import-blocks` also helps after a peer has changed between the built-in node and a Kubo. */
 const ADD_AGAIN =
   'add the same files again with `pinset add`, or copy them from an old disk or IPFS node with `pinset state import-blocks`'
 

@@ -1,6 +1,8 @@
 /**
- * Gives each request of an owner a millisecond of its own: the first free one from its creation time on. Clients of the
- * Pinning Service API paginate by this time. The creation time cannot serve, because an import must keep equal dates.
+ * Gives each request of an owner a unique millisecond, at its creation time or later. Clients of the Pinning Service
+ * API paginate by this time. Creation times are not unique, because an import must keep equal dates.
+ *
+ * A search takes the first free millisecond that it finds. It may skip a millisecond that a removal has freed.
  */
 import type { IndexedRequest } from '@pinset/interface'
 import { uniqueTimeOf } from '@pinset/model'

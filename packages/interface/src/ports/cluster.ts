@@ -374,9 +374,12 @@ export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
    * the content afterwards.
    *
    * The CID becomes the newest version of its name. If the name has settings, or gets `keep` or `source`, they work as
-   * in `addVersion`. Otherwise, the options belong to this request alone. It then replaces the owner's requests for
-   * this CID that have its name or none, and that are stronger than a given option. Without a name, it changes the
-   * owner's only request, unless its name has settings. If such a request must stay, the call throws a `RefusedError`.
+   * in `addVersion`. Otherwise, the options belong to this request alone.
+   *
+   * An expiry or a lower factor would have no effect beside a stronger request of the same owner for this CID. So the
+   * call replaces such a request if it has the same name, or no name. A call without a name changes the owner's only
+   * request, unless the name of that request has settings. If the stronger request must stay, the call throws a
+   * `RefusedError`. A call with a name leaves the requests of other names alone.
    *
    * Check `outcome.kind`: only `pinned` means that the CID is pinned as requested.
    *

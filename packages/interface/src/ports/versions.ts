@@ -133,11 +133,12 @@ export interface ClusterVersions {
    * inherited in this way.
    *
    * If the newest version has this CID, it gets the given options instead. So it is safe to repeat the call. Weaker
-   * options always make a new version, because the call never weakens a request. Without a name, the owner's newest
-   * unnamed request for this CID counts as the newest version.
+   * options make a new version, and the old version keeps its options. Without a name, the owner's newest unnamed
+   * request for this CID counts as the newest version.
    *
-   * A name without settings is only a _label_ if the call gives no visibility, retention or source. As in IPFS Cluster,
-   * its options then belong to this version alone: other content inherits nothing, and the same content gets weaker.
+   * A _label_ is the exception: the name has no settings, and the call gives no visibility, retention or source. As in
+   * IPFS Cluster, the options then belong to this version alone. A new CID inherits no copies and no metadata, and the
+   * CID of the newest version also gets weaker options, such as an earlier expiry.
    *
    * @example
    *   const { outcome } = await cluster.addVersion({ cid, name: 'site', keep: 5 })

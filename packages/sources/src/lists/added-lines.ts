@@ -27,7 +27,7 @@ const PINSET_KEYS = [
   'unchecked_blocks',
 ]
 const CLUSTER_KEYS = new Set(['name', 'cid', 'bytes', 'size', 'allocations', ...PINSET_KEYS])
-/** The names of the folders that wait for their line stay in memory. */
+/** Limits the memory for the names in `OpenFolders`. */
 const MAX_OPEN_CHARACTERS = 1 << 20
 
 /**

@@ -123,7 +123,8 @@ function JoinCommand(props: CreatedInvitation & { readonly before: readonly Peer
       </p>
       <Copyable noun="command" text={`pinset up --name ${name} ${token}`} />
       <p class="soft">
-        A container takes the last word in <code>PINSET_JOIN</code>, and the name in <code>PINSET_NAME</code>.
+        For a container, set <code>PINSET_JOIN</code> to the last word of this command, and <code>PINSET_NAME</code> to
+        the name.
       </p>
       {members.every(({ addresses }) => addresses.every(isPrivateAddress)) && (
         <p class="soft">
