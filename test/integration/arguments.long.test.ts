@@ -23,6 +23,8 @@ const WRONG: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     '~/new --metadata a=1 --metadata b': 'key=value',
     '~/new --wait-timeout soon': 'soon',
     '~/new --no-pin --expire-in 1h': '--no-pin',
+    '~/new --no-pin --replication 1': '--no-pin',
+    '~/new --no-pin --allocations p0': '--no-pin',
     '~/new --replication 1 --rmin 2': 'cannot be used with',
     '~/new --no-pin --wait': 'needs a pin',
     '~/new --no-wait --wait-timeout 1m': 'no effect',

@@ -317,17 +317,15 @@ describe('pin-options.ts', () => {
     )
   })
 
-  it('replication sets both factors, and expire-at wins over expire-in', () => {
-    const expireAtMs = Date.UTC(2030, 0, 1)
-    const query = { replication: 3, replicationFactorMin: 1, expireAtMs, expireInMs: 3_600_000 }
-
-    expect(chosenPinOptions(query, 0)).toMatchObject({
-      replicationFactorMin: 3,
-      replicationFactorMax: 3,
-      expireAtMs,
-    })
+  it('replication sets both factors, and expire-in counts from now', () => {
+    expect(chosenPinOptions({ replication: 3 }, 0)).toMatchObject({ replicationFactorMin: 3, replicationFactorMax: 3 })
     expect(chosenPinOptions({ expireInMs: 3_600_000 }, 1000).expireAtMs).toBe(3_601_000)
-    expect(chosenPinOptions({ expireAtMs: null, expireInMs: 3_600_000 }, 0).expireAtMs).toBeNull()
+    expect(chosenPinOptions({ expireAtMs: null, expireInMs: 3_600_000 }, 0).expireAtMs).toBe(3_600_000)
+  })
+
+  it('refuses an option that would replace another', () => {
+    expect(() => chosenPinOptions({ replication: 3, replicationFactorMin: 1 }, 0)).toThrow('not both')
+    expect(() => chosenPinOptions({ expireAtMs: Date.UTC(2030, 0, 1), expireInMs: 3_600_000 }, 0)).toThrow('not both')
   })
 })
 

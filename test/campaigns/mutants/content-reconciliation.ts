@@ -150,7 +150,7 @@ export const reconciliationMutants: readonly Mutant[] = [
     id: 'content-reconcile-removes-foreign-pins-of-kubo',
     file: `${connector}/kubo/kubo-pins.ts`,
     find: 'areAdopted[at] === true',
-    replace: "name === ''",
+    replace: 'areUnnamed[at] === true',
     harm: 'A peer removes the unnamed pins of the owner of a Kubo.',
     test: { file: kubo, name: "does not change a user's pin" },
   },

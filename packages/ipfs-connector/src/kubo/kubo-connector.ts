@@ -124,7 +124,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     this.#rpc = rpc
 
     const store = { label: 'Kubo', find: this.#findRecords.bind(this), put: this.#putRecord.bind(this) }
-    this.#names = new NameResolver({ dns: init.dns, settingsText: "Kubo's settings Routing and Bootstrap" }, store)
+    this.#names = new NameResolver({ dns: init.dns, nodeKind: 'kubo' }, store)
     const scope = async (options: AbortOptions): Promise<string> =>
       `${clusterId()}/${this.#nodeId ?? (await this.id(options)).id}`
     this.#adopted = new AdoptedPins(directory, scope)

@@ -25,29 +25,34 @@ export interface NameResolverInit {
    */
   readonly dns?: readonly string[] | undefined
   /**
-   * Names the settings that choose the sources, for the advice in errors.
+   * The kind of IPFS node. Errors name its settings.
    *
-   * @default those of the built-in IPFS node
+   * @default 'built-in'
    */
-  readonly settingsText?: string
+  readonly nodeKind?: NodeKind
 }
 
 /** As in Kubo. */
 const MAX_NAMES = 32
 const PUT_MS = 60_000
-const BUILT_IN_SETTINGS = 'the settings ipfs.routing and ipfs.dht'
+/** The settings that choose the sources of records. */
+const SETTINGS_TEXTS = {
+  'built-in': 'the settings ipfs.routing and ipfs.dht',
+  kubo: "Kubo's settings Routing and Bootstrap",
+} as const
+type NodeKind = keyof typeof SETTINGS_TEXTS
 
 export class NameResolver {
   readonly #sources: readonly RecordStore[]
   readonly #dns: readonly string[]
-  readonly #settingsText: string
+  readonly #nodeKind: NodeKind
   readonly #stopped = new AbortController()
 
   /** @param node - the IPFS node of this peer, if it can find records. */
-  constructor({ routing = [], dns = [], settingsText = BUILT_IN_SETTINGS }: NameResolverInit, node?: RecordStore) {
+  constructor({ routing = [], dns = [], nodeKind = 'built-in' }: NameResolverInit, node?: RecordStore) {
     this.#sources = [...routing.map(createRoutingSource), ...(node ? [node] : [])]
     this.#dns = dns
-    this.#settingsText = settingsText
+    this.#nodeKind = nodeKind
   }
 
   /** Running and later calls reject with this reason. */
@@ -66,7 +71,7 @@ export class NameResolver {
 
     const signal = this.#joinSignal(options)
     const failures = await putRecord(record, this.#sources, signal)
-    const advice = `check ${this.#settingsText}`
+    const advice = `check ${SETTINGS_TEXTS[this.#nodeKind]}`
     const found = await findRecord(record.name, this.#sources, advice, signal).catch(() => signal.throwIfAborted())
 
     // Servers also refuse a record because they have a newer one.
@@ -74,7 +79,7 @@ export class NameResolver {
     if (found && (isAccepted || found.sequence >= record.sequence)) return found
 
     const details = failures.toSorted().join('; ') || 'it cannot be read back'
-    const canBeOff = this.#settingsText === BUILT_IN_SETTINGS
+    const canBeOff = this.#nodeKind === 'built-in'
     throw new SourceError(
       `only your own gateways have the record (${details}); ${advice}${canBeOff ? ', or turn them off' : ''}`,
     )
@@ -97,7 +102,7 @@ export class NameResolver {
     const advice =
       options.onlyOrigins === true
         ? 'check the name, and that its gateways are running'
-        : `use a gateway that has the record, as in https://HOST/ipns/NAME, or check ${this.#settingsText}`
+        : `use a gateway that has the record, as in https://HOST/ipns/NAME, or check ${SETTINGS_TEXTS[this.#nodeKind]}`
     const records: NameRecord[] = []
     const findValue = async (root: string): Promise<ContentAddress | undefined> => {
       const name = parseKey(root)
