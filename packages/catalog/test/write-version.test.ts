@@ -2,6 +2,7 @@
 import { cidOf as cidOfBytes } from '@pinset/dag'
 import { DEFAULT_PIN_OPTIONS, type PinRequest, silentLogger, type VersionRequest } from '@pinset/interface'
 import { listRequests, parseCid } from '@pinset/model'
+import { createIdempotencyKey } from '@pinset/replica'
 import * as fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 
@@ -42,8 +43,8 @@ async function startName() {
 
     add: async (text: string, options: Partial<VersionRequest> = {}) =>
       (await versions.addVersion({ ...SITE, cid: cidOf(text), ...options })).outcome,
-    pin: async (text: string, options: Partial<VersionRequest> = {}) =>
-      (await pinByCid(components, requestOf(text, options))).outcome,
+    pin: async (text: string, options: Partial<VersionRequest> = {}, idempotencyKey?: string) =>
+      (await pinByCid(components, requestOf(text, options), { idempotencyKey })).outcome,
     import: (text: string, options: Partial<PinRequest> = {}) => consensus.logPins([requestOf(text, options)]),
     async list() {
       await using view = await consensus.state()
@@ -217,5 +218,28 @@ describe('a pin by CID', () => {
 
     await site.pin('a')
     expect((await site.list())[0]).toMatchObject({ cid: cidOf('a') })
+  })
+})
+
+describe('a repeated pin with an idempotency key', () => {
+  const expireAtMs = Date.now() + 3_600_000
+
+  it('replaces the stronger request, if the first call has ended before that', async () => {
+    const [site, key] = [await startName(), createIdempotencyKey()]
+    await site.pin('a', { name: '' })
+    vi.spyOn(site.consensus, 'logUnpin').mockRejectedValueOnce(new Error('the client has left'))
+    await expect(site.pin('a', { expireAtMs }, key)).rejects.toThrow('the client has left')
+
+    expect(await site.pin('a', { expireAtMs }, key)).toMatchObject({ pin: { expireAtMs } })
+  })
+
+  it('leaves a stronger request that came after the first call', async () => {
+    const [site, key] = [await startName(), createIdempotencyKey()]
+    await site.pin('a', { name: '' })
+    await site.pin('a', { expireAtMs }, key)
+    await site.pin('a', { name: '' })
+
+    await site.pin('a', { expireAtMs }, key)
+    expect((await site.consensus.find([cidOf('a')])).records[0]?.pin.expireAtMs).toBeNull()
   })
 })

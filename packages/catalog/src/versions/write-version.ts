@@ -179,7 +179,11 @@ async function attemptVersion(
 
   if (!isRepetition(revision, read, options)) {
     await removeReplaced(components, read, decision, outcome.request, { ...options, minRevision: revision })
+  } else if (read.stronger.length > 0 && read.record?.modifiedIndex === outcome.modifiedIndex) {
+    // The pin has not changed since the first call, so that call has ended before its removals.
+    await removeReplaced(components, read, decision, outcome.request, { ...options, minRevision: read.revision })
   }
+
   const added = { version: outcome.request.version, isAdded: decision.isNew, wasPinned: read.record !== undefined }
   const result = { ...outcome, ...added, settings: decision.settings }
   if (read.stronger.length === 0 || !decision.moved?.length) return { outcome: result, revision }
