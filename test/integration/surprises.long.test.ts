@@ -22,6 +22,28 @@ describe('a command', { timeout: 60_000 }, () => {
     expect(await pinAgain('--metadata', 'day=1')).not.toContain('metadata')
   })
 
+  it.each([
+    ['a pin without a name', ''],
+    ['an old version', 'minutes'],
+  ])('warns if an expiry replaces %s that was permanent', async (what, oldName) => {
+    const { '': cid } = await peer.add('root', `name=${oldName}`, { text: what })
+    await peer.add('root', `name=${oldName}`, { text: `after ${what}` })
+
+    const { stderr } = await peer.run(['pin', 'add', cid, '--name', oldName || 'shared', '--expire-in', '1h'])
+    const undo = /was permanent, and now expires at .*`pinset (.*)`/u.exec(stderr)?.[1] ?? stderr
+    await peer.must(undo.split(' '))
+    expect((await peer.cluster.find([CID.parse(cid)])).records[0]?.pin.expireAtMs).toBeNull()
+  })
+
+  it('says that a name has replaced a pin without a name', async () => {
+    const { '': cid } = await peer.add('root', 'name=', { text: 'everywhere' })
+    const pinAs = async (...flags: string[]): Promise<string> =>
+      (await peer.run(['pin', 'add', cid, '--name', ...flags])).stderr
+
+    expect(await pinAs('same')).not.toContain('replaces')
+    expect(await pinAs('fewer', '--replication', '1')).toContain('fewer@1 replaces the pin without a name')
+  })
+
   it('says that a name hides a path in another name, and how to read this path', async () => {
     const { '': folder } = await peer.add('root', 'name=photos', { 'notes.txt': 'in the folder' })
     await peer.must(['add', join(await peer.writeFiles({ own: 'its own' }), 'own'), '--name', 'photos/notes.txt'])

@@ -23,6 +23,7 @@ import {
   noteLostMetadata,
   noteNewExpiry,
   notePrivate,
+  noteReplacedUnnamed,
   noteStronger,
   noteVainAllocations,
 } from '../views/pin-notes.ts'
@@ -119,7 +120,10 @@ async function addPin(context: Context, what: string, flags: AddPinFlags): Promi
   noteVainAllocations(context, flags, pin)
   await notePrivate(context, flags, pin)
   if (request !== undefined) {
-    noteNewExpiry(context, before, request)
+    const own = before.filter((each) => each.cid.equals(request.cid) && each.owner === request.owner)
+    const replaced = own.filter((old) => !after.some(({ id }) => id === old.id))
+    noteReplacedUnnamed(context, request, replaced)
+    noteNewExpiry(context, before, request, replaced)
     noteLostMetadata(context, before, request)
     noteStronger(context, flags, request, after)
   }

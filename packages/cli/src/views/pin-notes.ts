@@ -68,15 +68,33 @@ export function noteRoutingOff(context: Context, { needsRouting = false }: Globa
  * Warns if a permanent pin now expires, and says how to undo that.
  *
  * @param before - includes the request as it was, unless it is new.
+ * @param replaced - the requests whose place it has taken.
  */
-export function noteNewExpiry(context: Context, before: readonly ListedRequest[], request: ListedRequest): void {
-  const wasPermanent = before.some(({ id, expireAtMs }) => id === request.id && expireAtMs === null)
+export function noteNewExpiry(
+  context: Context,
+  before: readonly ListedRequest[],
+  request: ListedRequest,
+  replaced: readonly ListedRequest[] = [],
+): void {
+  const earlier = [...before.filter(({ id }) => id === request.id), ...replaced]
+  const wasPermanent = earlier.some(({ expireAtMs }) => expireAtMs === null)
   if (request.expireAtMs === null || !wasPermanent) return
 
   const undo = commandText('pin set --expire-in never', context.options.owner, versionText(request))
   context.note(
     `${versionText(request)} was permanent, and now expires at ${dateText(request.expireAtMs)} UTC; to keep it: ${undo}`,
   )
+}
+
+/** Says that a pin without a name is gone, so that the content now depends on this name. */
+export function noteReplacedUnnamed(
+  context: Context,
+  request: ListedRequest,
+  replaced: readonly ListedRequest[],
+): void {
+  if (request.name === UNNAMED || !replaced.some(({ name }) => name === UNNAMED)) return
+
+  context.note(`${versionText(request)} replaces the pin without a name that this CID had`)
 }
 
 /**
