@@ -45,6 +45,9 @@ it.each([
   `pin/update?arg=${HELLO}&arg=${HELLO}&keep=0`,
   `pin/rm?arg=${HELLO}&owner=alice`,
   `pin/rm?arg=${HELLO}&dry-run=true`,
+  `pin/rm?arg=${HELLO}&request-id=a`,
+  `pin/rm?arg=${HELLO}&successor=${HELLO}`,
+  `pin/rm?arg=${HELLO}&if-modified-index=1`,
 ])('refuses %s, because the pin would differ from the wanted pin', async (call) => {
   expect((await askProxy(call, upload('1'))).text).toMatch(/option \S+ is not supported: .*use /u)
 })

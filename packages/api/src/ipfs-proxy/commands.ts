@@ -51,14 +51,17 @@ export const GLOBAL = {
 }
 
 /**
- * The options of the REST API that say how to keep a pin. Kubo would ignore them, but then a pin could get fewer copies
- * or more readers than the caller has asked for. So the commands that change pins refuse them.
+ * The options of the REST API that say how to keep or remove a pin. Kubo would ignore them, but then a pin could get
+ * fewer copies or more readers than the caller has asked for. So the commands that change pins refuse them.
  */
 export const CLUSTER_OPTIONS: ReadonlySet<string> = new Set([
   ...Object.keys({ ...PIN_OPTIONS, ...VERSION_OPTIONS }),
   'dry-run',
+  'if-modified-index',
   'no-pin',
+  'request-id',
   'shard',
+  'successor',
 ])
 
 const PROVIDE = {
