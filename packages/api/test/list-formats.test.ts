@@ -153,6 +153,11 @@ describe('the formats of lists', () => {
     ],
     ['a cut-off line of `ipfs add`', `added ${A} a\nadded ${B} pho`, [{ name: 'a' }, /cut off: line 2/]],
     ['a pin with a slash in its name', JSON.stringify({ name: 'a/b', cid: A }), [{ cid: A, name: 'a/b' }]],
+    [
+      'a version with its name first',
+      JSON.stringify({ name: 'a/b', cid: A, version: 3 }),
+      [{ name: 'a/b', version: 3 }],
+    ],
     ['a name with the separator of the columns', `${A} | a | PIN | b | ${COLUMNS}\n`, [{ name: 'a | PIN | b' }]],
     ['a cut-off name', `${A} direct a\n${A} direct b`, [{ name: 'a' }, /cut off: line 2/]],
   ])('reads %s, in chunks of any size', async (_what, text, wanted) => {

@@ -76,8 +76,9 @@ function parseAdded(text: string): Added | undefined {
   const isOfKubo = keys.every((key) => KUBO_KEYS.has(key)) && ('Hash' in json || 'Bytes' in json)
   if (isOfKubo) return { cid: json['Hash'], path: name }
 
-  // A name and a CID alone are a pin.
-  const isOfCluster = keys.every((key) => CLUSTER_KEYS.has(key)) && 'cid' in json && keys.length > 2
+  // A name and a CID alone are a pin, also with a version.
+  const hasResult = ['bytes', 'size', 'allocations'].some((key) => key in json)
+  const isOfCluster = keys.every((key) => CLUSTER_KEYS.has(key)) && 'cid' in json && hasResult
   if (!isOfCluster) return undefined
 
   const isProgress = json['cid'] === null && 'bytes' in json
