@@ -136,6 +136,15 @@ describe('a script', () => {
     expect(await pinOf(name)).toMatchObject({ expire_at: SOON, replication_factor_min: 2 })
   })
 
+  it('loses no copy of the newest version when it updates an older one with an expiry', async () => {
+    const name = randomUUID()
+    for (const copies of '12') await add(name + copies, `name=${name}&replication=${copies}`)
+
+    const response = await pin(`${name}2`, `pin-update=${await cidText(`${name}1`)}&expire-at=${SOON}`)
+    expect(await pinOf(`${name}2`)).toMatchObject({ expire_at: NEVER, replication_factor_min: 2 })
+    expect(response).toMatchObject({ status: 409, text: expect.stringContaining('no effect') })
+  })
+
   it.each(Object.entries({ add, pin }))(
     'gives the options of an upload to no later %s of its name',
     async (_call, next) => {

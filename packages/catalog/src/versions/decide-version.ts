@@ -183,7 +183,8 @@ function placeVersion(read: ReadName, next: PinRequest, { onlyAdds = false }: Op
   const { newest, number } = read
   if (newest?.cid.equals(next.cid) !== true) return append(read, next)
 
-  const mayWeaken = !onlyAdds && read.stronger.includes(read.same as StoredRequest)
+  // An update brings the options of another pin, which may have fewer copies.
+  const mayWeaken = !onlyAdds && read.updated === undefined && read.stronger.includes(read.same as StoredRequest)
   if (isWeaker(next, newest) && !mayWeaken) return append(read, next)
 
   const visibility = next.visibility ?? newest.visibility
