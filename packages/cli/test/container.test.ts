@@ -1,3 +1,4 @@
+import { newConfigFile, writeConfigFile } from '@pinset/config'
 import { LockedError } from '@pinset/interface'
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -29,6 +30,16 @@ describe('a command in a container', () => {
 
     expectContainerAdvice(await runCommand(line.split(' '), { env }))
     expect(readdirSync(directory)).toEqual(files)
+  })
+
+  it('advises no restart for a setting that the image overrides', async () => {
+    const ofImage = { ...env, PINSET_API_GATEWAY: '0.0.0.0:9098' }
+    await writeConfigFile(newConfigFile(join(directory, 'config.json'), {}))
+    await using _ = await actAsPeer(directory, 'http://127.0.0.1:1')
+
+    const { stderr } = await runCommand(['config', 'api.gateway', 'off'], { env: ofImage })
+    expect(stderr).toContain('change this variable')
+    expect(stderr).not.toContain('Restart')
   })
 
   it('says how to run if it needs a stopped peer', async () => {

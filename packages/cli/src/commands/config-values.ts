@@ -108,7 +108,8 @@ async function change(
   const now = shownValues(changed, env).find((each) => each.setting === setting)
   await writeConfigFile(changed)
   if (now !== undefined) await context.print(toJson(now), `${name} is ${visible(valueToText(now.value)) || 'not set'}`)
-  if (now?.from === 'environment') context.note(`The environment variable ${variable} wins over config.json.`)
+  const isOverridden = now?.from === 'environment'
+  if (isOverridden) context.note(`The environment variable ${variable} wins over config.json; change this variable.`)
 
   try {
     effectiveConfig(changed, env)
@@ -117,7 +118,7 @@ async function change(
   }
 
   noteUnused(context, changed, env)
-  if (isRunning) {
+  if (isRunning && !isOverridden) {
     const restart = isInContainer(context.io.env)
       ? 'Restart the container to use the new value.'
       : 'Restart the peer to use the new value; for a service, run `pinset up`.'
