@@ -418,7 +418,9 @@ describe('a public direct pin', () => {
 
   it('is refused beside a private recursive pin', async () => {
     const cid = await add('name=album', { a: 'an album' })
-    await expect(peer.admin.pin(cid, { mode: 'direct', visibility: 'public' })).rejects.toThrow('all blocks')
+    const direct = { mode: 'direct', visibility: 'public' } as const
+    await expect(peer.admin.pin(cid, { ...direct, name: 'cover' })).rejects.toThrow('all blocks')
+    await expect(peer.admin.pin(cid, direct)).rejects.toThrow('cannot become direct')
     expect((await peer.visit(`/ipfs/${cid}/a`)).status).toBe(404)
   })
 })

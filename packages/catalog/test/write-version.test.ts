@@ -203,6 +203,13 @@ describe('a pin by CID', () => {
     expect(await site.pin('a', { name: '' })).toMatchObject({ pin: { replicationFactorMax: 3 } })
   })
 
+  it('gets the settings that its peer has missed', async () => {
+    const site = await startName()
+    await site.miss(() => site.add('a', { keep: 5, visibility: 'private' }))
+
+    expect(await site.pin('b')).toMatchObject({ request: { version: 2, visibility: 'private' } })
+  })
+
   it('is not refused because its peer is behind', async () => {
     const site = await startName()
     await site.import('a')

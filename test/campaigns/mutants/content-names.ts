@@ -14,7 +14,7 @@ export const nameMutants: readonly Mutant[] = [
     find: 'return this.#row(given) === undefined',
     replace: 'return true',
     harm: 'A pin by CID or an import ignores that its name is private, published or has a retention.',
-    test: { file, name: 'gives an unknown CID' },
+    test: { file: 'packages/catalog/test/write-version.test.ts', name: 'gets the settings that its peer has missed' },
   },
   {
     id: 'content-names-version-ignores-the-visibility',
@@ -28,7 +28,7 @@ export const nameMutants: readonly Mutant[] = [
     id: 'content-names-public-comes-from-an-old-version',
     file: 'packages/catalog/src/versions/decide-version.ts',
     find: "earlier?.visibility === 'private' ? 'private' : undefined",
-    replace: 'earlier && decidedVisibilityOf(earlier)',
+    replace: 'earlier?.visibility',
     harm: 'An upload becomes public because an unrelated pin has its name.',
     test: { file, name: 'keeps its options to itself' },
   },
