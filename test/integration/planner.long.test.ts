@@ -126,7 +126,7 @@ describe('an upload', { timeout: 240_000 }, () => {
       const adding =
         way === 'HTTP'
           ? peer.add('root', 'name=data&expected-bytes=0', files)
-          : add(peer, await peer.writeFiles(files), '--name', 'data', '--new-source')
+          : add(peer, await peer.writeFiles(files), '--name', 'data', '--new-source', '--wait-timeout', '15s')
 
       await expect(adding).rejects.toThrow('cannot fit')
       expect(countCopies(pool.peers, removed)).toBe(2)
