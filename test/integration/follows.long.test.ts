@@ -4,7 +4,7 @@ import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
 import { sha256 } from 'multiformats/hashes/sha2'
 import { randomBytes } from 'node:crypto'
-import { afterAll, afterEach, describe, expect, it } from 'vitest'
+import { afterAll, afterEach, describe, expect, it, onTestFinished } from 'vitest'
 
 import { updateList } from '../../packages/sharing/src/public-list/list-dag.ts'
 import { createNameKey } from '../../packages/sources/test/name-servers.ts'
@@ -325,6 +325,26 @@ describe('a followed name', () => {
     await until(async () => (await record()).includes(inline('three')) && (await kept(follow)).size === 2)
     await poll(follow)
     expect(await kept(follow)).toEqual(new Set([inline('three')]))
+  })
+
+  it('passes on no record of a version that is public, but has not arrived', async () => {
+    const { follow, key, point } = await offerName('waiting')
+    const first = await folderToCar({ 'f.txt': 'arrived' })
+    first.blocks.forEach(offer)
+    await point(first.cid)
+    await poll(follow)
+    await until(async () => (await box.visit(`/ipns/${key}/f.txt`)).text === 'arrived')
+
+    // Without this pin, the next version would become public only after its arrival.
+    const second = await folderToCar({ 'f.txt': 'missing' })
+    second.blocks.filter(({ cid }) => cid.toString() === second.cid).forEach(offer)
+    expect((await box.ask('root', `POST /pins/${second.cid}?visibility=public&allow-secrets=true`)).status).toBe(200)
+    onTestFinished(async () => void (await box.admin.unpin(second.cid)))
+    await point(second.cid)
+    await poll(follow)
+
+    expect(await kept(follow)).toContain(second.cid)
+    expect((await box.visit(`/routing/v1/ipns/${key}`)).text).toContain(first.cid)
   })
 
   it('stays private after an administrator has hidden it', async () => {

@@ -108,7 +108,7 @@ export const followMutants: readonly Mutant[] = [
     find: 'slice(at, at + 2)',
     replace: 'slice(0, 2)',
     harm: 'A reader gets a record whose content has not arrived.',
-    test: { file: rules, name: 'record and the path' },
+    test: { file: rules, name: 'passes on no record' },
   },
   {
     id: 'content-follow-misses-a-restore',
