@@ -169,8 +169,8 @@ describe('the table of routes', () => {
 })
 
 describe('an unknown field', () => {
-  // Pinned pages have options of their own, and Kubo checks the commands that are passed on.
-  const withOptions = ALL_ROUTES.filter(({ route }) => !route.forPages && !KUBO_ROUTES.includes(route))
+  // Pinned pages have options of their own, and the IPFS proxy ignores unknown options as Kubo does.
+  const withOptions = ALL_ROUTES.filter(({ api, route }) => !route.forPages && api !== 'ipfsProxy')
   it.each(withOptions)('in the query is refused by $api $name', async (named) => {
     await expectRefusal(named, { query: 'max-byte=1' }, 'max-byte')
   })
