@@ -186,23 +186,36 @@ describe('the blocks of an upload that got no pin', () => {
     },
   )
 
-  it.each([
-    'refused',
-    'refused beside a direct pin',
-    'incomplete',
-    'dropped',
-    'a part',
-    'unchecked',
-    'refused, with blocks from long ago',
-  ] as const)('stay hidden while their peer is off: %s', async (kind) => {
+  it.each(['refused', 'refused beside a direct pin', 'incomplete', 'dropped', 'a part', 'unchecked'] as const)(
+    'stay hidden while their peer is off: %s',
+    async (kind) => {
+      const cluster = await startCluster(3)
+      onTestFinished(cluster.stop)
+      const [other, , holder = other] = cluster.peers
+      const cid = await UPLOADS[kind](holder)
+
+      await holder.shutDown()
+
+      expect(await pinAndSettle(other, cid, holder.start)).toBe('private')
+    },
+  )
+
+  // No node knows these blocks as uploaded. So if the search outside begins before their peer returns, the pin does not
+  // become private. It waits for an outsider to send the blocks, and is hidden until then.
+  it('stay hidden while their peer is off, if they are from long ago', async () => {
     const cluster = await startCluster(3)
     onTestFinished(cluster.stop)
     const [other, , holder = other] = cluster.peers
-    const cid = await UPLOADS[kind](holder)
-
+    const cid = await UPLOADS['refused, with blocks from long ago'](holder)
     await holder.shutDown()
 
-    expect(await pinAndSettle(other, cid, holder.start)).toBe('private')
+    await other.ask('root', `POST /pins/${cid}`)
+    await holder.start()
+
+    // The first report of a copy has its size and its provenance.
+    await until(async () => (await other.admin.get(cid)).pin.bytes !== undefined)
+    expect((await other.admin.get(cid)).pin.isForeign).toBeUndefined()
+    for (const each of cluster.peers) expect((await each.visit(`/ipfs/${cid}?format=raw`)).status).toBe(404)
   })
 })
 
