@@ -1,12 +1,12 @@
 /** Logs each problem with a peer once. Refusals and failed dials repeat several times a second. */
 import type { LogFields, Logger } from '@pinset/interface'
-import { LRUCache } from 'lru-cache'
+import QuickLru from 'quick-lru'
 
 const MAX_NOTICES = 1_000
 
 export class NoticeLog {
   readonly #logger: Logger
-  readonly #said = new LRUCache<string, true>({ max: MAX_NOTICES })
+  readonly #said = new QuickLru<string, true>({ maxSize: MAX_NOTICES })
 
   constructor(logger: Logger) {
     this.#logger = logger
@@ -27,7 +27,7 @@ export class NoticeLog {
    */
   forget(peer: string): readonly string[] {
     const prefix = `${peer} `
-    const said = [...this.#said.rkeys()].filter((key) => key.startsWith(prefix))
+    const said = [...this.#said.keys()].filter((key) => key.startsWith(prefix))
     for (const key of said) this.#said.delete(key)
     return said.map((key) => key.slice(prefix.length))
   }

@@ -10,8 +10,8 @@
  * 3. A process that was refused or succeeded by a process with the same database stays refused.
  */
 import { type Advise, explain, messageOf, NotAdmittedError, type PeerId } from '@pinset/interface'
-import { LRUCache } from 'lru-cache'
 import { setTimeout as sleep } from 'node:timers/promises'
+import QuickLru from 'quick-lru'
 
 import type { Hello } from './codec/hello-codec.ts'
 import type { ConnectionManager } from './connections/connection-manager.ts'
@@ -49,7 +49,7 @@ interface ProcessesInit {
 export class Processes {
   readonly #context: TransportContext
   readonly #init: ProcessesInit
-  readonly #peers = new LRUCache<PeerId, Known>({ max: MAX_PEERS })
+  readonly #peers = new QuickLru<PeerId, Known>({ maxSize: MAX_PEERS })
   readonly #processIds = new WeakMap<Connection, string>()
   /** Why a connection is not used; null if it is. The only connection of a peer needs no verdict. */
   readonly #verdicts = new WeakMap<Connection, Promise<string | null>>()
