@@ -1,15 +1,17 @@
 /** Runs the IPFS node as a separate process, and restarts the process if it ends. */
 import type { Logger, Startable } from '@pinset/interface'
-import { backoffMs } from '@pinset/model'
+import { attempt, backoffMs } from '@pinset/model'
 import { type RateLimit, waitBriefly } from '@pinset/resources'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync } from 'node:fs'
+import { existsSync, lstatSync } from 'node:fs'
+import { dirname, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 
+import { isFile } from './calls/socket-path.ts'
 import { grantTurns } from './parent-limit.ts'
 import type { NodeSettings } from './settings.ts'
 
@@ -57,16 +59,14 @@ export class IpfsNodeProcess implements Startable {
 
   /** Why the last start has failed. Undefined if it has not. */
   get startError(): string | undefined {
-    return this.#startError
+    if (this.#findFolderOwner() !== 'other') return this.#startError
+
+    return `another user has taken the folder of its socket ${this.#settings.api}; restart the peer`
   }
 
-  /** Whether the socket belongs to the node now. This asks the system, because the event of an exit comes later. */
+  /** Whether the socket belongs to the node now. */
   get isListening(): boolean {
-    try {
-      return this.#listenerPid !== undefined && process.kill(this.#listenerPid, 0)
-    } catch {
-      return false
-    }
+    return this.#isListenerAlive() && this.#findFolderOwner() === 'self'
   }
 
   /**
@@ -91,11 +91,31 @@ export class IpfsNodeProcess implements Startable {
   /** Restarts a node whose socket was deleted, for example by a cleaner of temporary files. */
   onMissingSocket(): void {
     // The node may have opened its socket since the failed connection.
-    if (!this.isListening || this.#stopped.signal.aborted || existsSync(this.#settings.api)) return
+    if (!this.#isListenerAlive() || this.#stopped.signal.aborted || existsSync(this.#settings.api)) return
 
     this.#logger.warn('The socket of the IPFS node was deleted; the node restarts', { path: this.#settings.api })
     this.#listenerPid = undefined
     this.#child?.stdin?.end()
+  }
+
+  /** Asks the system, because the event of an exit comes later. */
+  #isListenerAlive(): boolean {
+    try {
+      return this.#listenerPid !== undefined && process.kill(this.#listenerPid, 0)
+    } catch {
+      return false
+    }
+  }
+
+  /** The socket may be in a temporary folder. After a cleaner has deleted this folder, any user can take its name. */
+  #findFolderOwner(): 'self' | 'other' | 'nobody' {
+    const { api, directory } = this.#settings
+    const folder = dirname(api)
+    if (!isFile(api) || resolve(folder) === resolve(directory)) return 'self'
+
+    const stats = attempt(() => lstatSync(folder))
+    if (stats === undefined) return 'nobody'
+    return stats.uid === process.getuid?.() ? 'self' : 'other'
   }
 
   async #keepRunning(onStart: () => void): Promise<void> {
@@ -117,6 +137,8 @@ export class IpfsNodeProcess implements Startable {
 
   /** Resolves when the process has ended. */
   async #run(onStart: () => void): Promise<void> {
+    if (this.#findFolderOwner() === 'other') throw new Error(this.startError)
+
     const isSource = import.meta.url.endsWith('.ts')
     const main = fileURLToPath(new URL(isSource ? './main.ts' : './main.js', import.meta.url))
     const flags = [

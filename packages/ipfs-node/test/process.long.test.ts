@@ -4,7 +4,7 @@ import { BuiltInConnector } from '@pinset/ipfs-connector'
 import { execFileSync, spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
-import { rm, stat } from 'node:fs/promises'
+import { chown, rm, stat } from 'node:fs/promises'
 import { createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
@@ -16,6 +16,8 @@ import { isWindows, socketIn } from '../../../test/support/tools.ts'
 import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
 import { IpfsNodeProcess } from '../src/index.ts'
 import { TestNode, TestNodes, until } from './test-nodes.ts'
+
+const NOBODY = 65_534
 
 const nodes = new TestNodes()
 const processes: IpfsNodeProcess[] = []
@@ -56,6 +58,24 @@ describe('the IPFS node process', () => {
     const connector = new BuiltInConnector({ api, node, clusterId: () => null })
     onTestFinished(() => connector.stop())
     await expect.poll(async () => (await connector.id()).id, { timeout: 20_000 }).toMatch(/^12D3/u)
+  })
+
+  it.skipIf(process.getuid?.() !== 0)('sends nothing to another user who has taken its deleted folder', async () => {
+    const [directory, temporary] = [await nodes.directory(), await nodes.directory()]
+    const api = socketIn(temporary)
+    const node = new IpfsNodeProcess({ logger: silentLogger }, { directory, listen: [], api })
+    processes.push(node)
+    await node.start()
+
+    await rm(api)
+    await chown(temporary, NOBODY, NOBODY)
+    await using stranger = createServer((socket) => socket.end()).listen(api)
+    const received = once(stranger, 'connection').then(([socket]) => text(socket as Socket))
+    const connector = new BuiltInConnector({ api, node, clusterId: () => null })
+    onTestFinished(() => connector.stop())
+
+    await expect(connector.id()).rejects.toThrow('another user has taken')
+    expect(await received).toBe('')
   })
 
   it('asks the upload limit of its parent for the blocks that it sends to an outsider', async () => {

@@ -205,8 +205,8 @@ export class CallClient {
 
   #connect(): FrameSocket {
     if (this.#isClosed) throw stopped()
-    // On Windows, another user can take the name of the pipe while the node is down. This check runs before the first
-    // write.
+    // Another user can take the name of a pipe on Windows while the node is down, or the name of a deleted temporary
+    // folder. This check runs before the first write.
     const checkOwner = (): void => {
       if (this.#init.node?.isListening === false) {
         socket.close(Object.assign(new Error('the IPFS node does not listen'), { code: 'ECONNREFUSED' }))

@@ -18,6 +18,8 @@ import { dirname } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { raceSignal } from 'race-signal'
 
+import { isFile } from './socket-path.ts'
+
 export interface Call {
   /** Aborted when the caller cancels the call, or its connection ends. */
   readonly signal: AbortSignal
@@ -85,14 +87,6 @@ export async function listenForCalls({ path, handlers, onDisconnect, logger }: C
     server.close()
     for (const socket of sockets) socket.close(new Error('the IPFS node is stopping'))
   }
-}
-
-/**
- * A named pipe of Windows and an abstract socket of Linux end with their process. Only the user of this process and
- * administrators can write to a pipe.
- */
-function isFile(path: string): boolean {
-  return !path.startsWith('\\\\.\\pipe\\') && !path.startsWith('\0')
 }
 
 class Connection {
