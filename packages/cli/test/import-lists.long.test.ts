@@ -163,6 +163,25 @@ describe('state import on a real peer', { timeout: 120_000 }, () => {
     expect(jsonLines(ran)).toMatchObject([{ change: '+', name: 'notes' }])
   })
 
+  it('pins the wrapper and the folder of `pinset add --json -w`', async () => {
+    const path = await peer.writeFiles({ 'wrapped/a': 'a' })
+    const list = await peer.must(['add', '--json', '-w', '--name', 'wrapper', join(path, 'wrapped')])
+
+    const ran = await send(list, ['--dry-run', '--json', '--owner', 'bob'])
+    expect([ran.code, jsonLines(ran).length], ran.stderr).toEqual([0, 2])
+  })
+
+  it('removes nothing for a list of names and sizes that only looks like the output of `add`', async () => {
+    const lines = [
+      { name: 'folder/2020', cid: folder, size: 1 },
+      { name: 'folder', cid: await cidText('other'), size: 1 },
+    ]
+    const ran = await send(lines.map((line) => `${JSON.stringify(line)}\n`).join(''), ['--replace', '--yes'])
+
+    expect(ran).toMatchObject({ code: 2, stderr: expect.stringContaining('from line 1 on were not pinned') })
+    expect(await find(folder)).toBeDefined()
+  })
+
   it('names the block that its source lacks, instead of the advice for a single pin', async () => {
     await using source = await startPeer()
     const cid = await cidText('lost at the source')

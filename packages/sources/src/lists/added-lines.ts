@@ -11,6 +11,8 @@ interface Added {
   /** Undefined in a report of the progress. */
   readonly cid: unknown
   readonly path: string
+  /** False for a name, a CID and a size: IPFS Cluster and Pinset print these for a file, but so may any other list. */
+  readonly isCertain: boolean
 }
 
 const ADDED_TEXT = /^added (\w+)(?: (.*))?$/su
@@ -52,21 +54,21 @@ export async function* translateAddedLines(batches: AsyncIterable<readonly Line[
   folders.checkNoneIsOpen()
 }
 
-function toPinLine({ cid, path }: Added, folders: OpenFolders, line: number): string {
+function toPinLine({ cid, path, isCertain }: Added, folders: OpenFolders, line: number): string {
   const [top = '', inner] = path.split('/', 2)
   if (top !== '' && inner !== undefined) {
     folders.open(top, line)
     return JSON.stringify({ Cid: cid, Type: 'indirect' })
   }
 
-  folders.close(path)
+  folders.close(path, isCertain)
   // Content from standard input has its CID as its name.
   return JSON.stringify({ Cid: cid, Name: path === cid ? '' : path })
 }
 
 function parseAdded(text: string): Added | undefined {
   const [, cid, path = ''] = ADDED_TEXT.exec(text) ?? []
-  if (cid !== undefined) return { cid, path: unescapeKuboName(path) }
+  if (cid !== undefined) return { cid, path: unescapeKuboName(path), isCertain: true }
 
   const json = ADDED_JSON.test(text) ? attempt(() => JSON.parse(text) as Record<string, unknown>) : undefined
   const name = json?.['Name'] ?? json?.['name']
@@ -74,7 +76,7 @@ function parseAdded(text: string): Added | undefined {
 
   const keys = Object.keys(json)
   const isOfKubo = keys.every((key) => KUBO_KEYS.has(key)) && ('Hash' in json || 'Bytes' in json)
-  if (isOfKubo) return { cid: json['Hash'], path: name }
+  if (isOfKubo) return { cid: json['Hash'], path: name, isCertain: true }
 
   // A name and a CID alone are a pin, also with a version.
   const hasResult = ['bytes', 'size', 'allocations'].some((key) => key in json)
@@ -82,7 +84,11 @@ function parseAdded(text: string): Added | undefined {
   if (!isOfCluster) return undefined
 
   const isProgress = json['cid'] === null && 'bytes' in json
-  return { cid: isProgress ? undefined : json['cid'], path: name }
+  return {
+    cid: isProgress ? undefined : json['cid'],
+    path: name,
+    isCertain: 'allocations' in json || 'request_id' in json,
+  }
 }
 
 /** The folders whose files have come, but whose own line has not. */
@@ -90,6 +96,8 @@ class OpenFolders {
   /** The number of the first line with a file of each folder. */
   readonly #firstLines = new Map<string, number>()
   #characters = 0
+  /** The first folder whose line has come, while no line has shown that this is the output of `add`. */
+  #doubtful: readonly [name: string, line: number] | undefined
 
   open(name: string, line: number): void {
     if (this.#firstLines.has(name)) return
@@ -99,18 +107,23 @@ class OpenFolders {
     if (this.#characters > MAX_OPEN_CHARACTERS) throw listError(`line ${line} is in one of too many folders`)
   }
 
-  close(name: string): void {
+  /** @param isCertain - the line is from `add`. A wrapper has such a line, and the folders in it may have none. */
+  close(name: string, isCertain: boolean): void {
+    const line = this.#firstLines.get(name)
+    if (isCertain) this.#doubtful = undefined
+    else if (line !== undefined) this.#doubtful ??= [name, line]
+
     if (this.#firstLines.delete(name)) this.#characters -= name.length
   }
 
   checkNoneIsOpen(): void {
-    const [first] = this.#firstLines
+    const [first = this.#doubtful] = this.#firstLines
     if (first === undefined) return
 
     const [name, line] = first
     throw new InvalidRequestError(
-      `the files of ${JSON.stringify(name.slice(0, 80))} from line ${line} on were not pinned, because no line for this folder follows; ` +
-        'use the whole output of `add`, or keep only the CIDs to pin each file',
+      `the files of ${JSON.stringify(name.slice(0, 80))} from line ${line} on were not pinned, because no line of \`add\` for this folder follows; ` +
+        'use the whole output of `add`, or keep only the CIDs and names to pin each file',
     )
   }
 }
