@@ -35,6 +35,14 @@ describe('a command', { timeout: 60_000 }, () => {
     expect((await peer.cluster.find([CID.parse(cid)])).records[0]?.pin.expireAtMs).toBeNull()
   })
 
+  it('warns if an expiry for a path replaces a permanent pin without a name', async () => {
+    const { '': folder, file = '' } = await peer.add('root', 'name=parent', { file: 'below a path' })
+    await peer.must(['pin', 'add', file])
+
+    const { stderr } = await peer.run(['pin', 'add', `${folder}/file`, '--name', 'part', '--expire-in', '1h'])
+    expect(stderr).toContain('part@1 was permanent, and now expires')
+  })
+
   it('says that a name has replaced a pin without a name', async () => {
     const { '': cid } = await peer.add('root', 'name=', { text: 'everywhere' })
     const pinAs = async (...flags: string[]): Promise<string> =>

@@ -1,7 +1,8 @@
 /** `pinset pin`, with `pin add` and `pin update`. */
-import type { ListedRequest } from '@pinset/client'
+import type { IpfsPath, ListedRequest } from '@pinset/client'
 import { KEEP_ALL, UNNAMED } from '@pinset/interface'
 import { parseContentAddress } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 
 import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
@@ -102,11 +103,8 @@ async function addPin(context: Context, what: string, flags: AddPinFlags): Promi
   const options = await pinOptionsOf(client, { ...flags, ...origin })
   const found = await names.findContent(path)
 
-  // Only the peer knows the CID of a path.
-  const filters = typeof found === 'string' ? { name: flags.name ?? UNNAMED } : { cid: found }
-  const mayOverwrite = flags.expireIn !== undefined || flags.name !== undefined
   // This read serves only the notes. If the peer has a problem, the write reports it.
-  const before = mayOverwrite ? await names.requests(filters).catch(() => []) : []
+  const before = await findReplaceable(context, found, flags).catch(() => [])
 
   const { owner } = context.options
   const { pin, revision, requestId } = await client.pin(
@@ -131,6 +129,24 @@ async function addPin(context: Context, what: string, flags: AddPinFlags): Promi
   await checkPrivate(context, flags, [{ cid: pin.cid, label: flags.name || pin.cid.toString() }])
   await waitAndPrint(context, flags, { pin, revision, target: 'pinned' })
   if (request !== undefined) await noteNewVersion(context, request, revision)
+}
+
+/** Lists at least the requests that this pin may change or replace. */
+async function findReplaceable(
+  { names }: Context,
+  found: CID | IpfsPath,
+  flags: AddPinFlags,
+): Promise<readonly ListedRequest[]> {
+  const { name, expireIn, replication, replicationMin, replicationMax } = flags
+  if (name === undefined && expireIn === undefined) return []
+  if (typeof found !== 'string') return await names.requests({ cid: found })
+
+  // Only the peer knows the CID of a path. The search for requests without a name reads all pins.
+  const mayReplaceUnnamed = (expireIn ?? replication ?? replicationMin ?? replicationMax) !== undefined
+  return [
+    ...(name ? await names.requests({ name }) : []),
+    ...(mayReplaceUnnamed || !name ? await names.requests({ name: UNNAMED }) : []),
+  ]
 }
 
 /** If the name has other versions, says whether this one is the newest, and what its domains serve. */
