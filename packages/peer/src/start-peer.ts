@@ -3,7 +3,7 @@ import { describeUnusedSettings, type Environment, settingVariables, unknownVari
 import type { Admit } from '@pinset/consensus'
 import { OPERATION_VERSION } from '@pinset/consensus/internal'
 import { advise } from '@pinset/endpoints'
-import type { Cluster, LeaderTask, Logger, PeerId } from '@pinset/interface'
+import { type Cluster, DataLossError, type LeaderTask, type Logger, type PeerId } from '@pinset/interface'
 import { IpfsNodeProcess } from '@pinset/ipfs-node'
 import {
   type BootstrapOptions,
@@ -14,7 +14,7 @@ import {
   retryAfterDamage,
   stopAll,
 } from '@pinset/replica/internal'
-import { LevelEnvironment } from '@pinset/storage'
+import { type DirectoryLock, LevelEnvironment } from '@pinset/storage'
 import { once } from 'node:events'
 import { rm } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -26,7 +26,7 @@ import { describeFounder, initPeer } from './offline/init-peer.ts'
 import type { PeerOptions } from './peer-options.ts'
 import { checkIdentity, readConfig } from './repo/config.ts'
 import { dataDirectory, explainUnwritable, writeFileAtomic } from './repo/data-directory.ts'
-import { REOPEN_PAUSE_MS } from './repo/disk-check.ts'
+import { REOPEN_PAUSE_MS, watchLock } from './repo/disk-check.ts'
 import { readIdentity } from './repo/keys.ts'
 import { RestartPauses } from './restart-pauses.ts'
 import { type ApiUrls, startApis, startWaitingApi } from './start-apis.ts'
@@ -74,7 +74,7 @@ export interface RunningPeer {
   readonly api: string
   /** The multiaddrs on which this peer listens for other peers. */
   readonly addresses: readonly string[]
-  /** Rejects if the peer fails to restart by itself. Never resolves. */
+  /** Rejects if the peer fails to restart by itself, or has stopped because its directory is gone. Never resolves. */
   readonly failed: Promise<never>
   /**
    * Runs this function whenever this peer leads, so on one machine of the cluster only. For a moment, two machines may
@@ -156,7 +156,7 @@ export async function startPeerWith(
       onWaiting,
       environment: settingVariables(env),
     }
-    return await supervise(init, owned, options.signal)
+    return await supervise({ ...init, lock }, owned, options.signal)
   } catch (error) {
     await stopAll(owned, logger)
     throw explainUnwritable(directory.path, error)
@@ -176,7 +176,11 @@ interface Parts {
  *
  * @param owned - what `stop` releases after the parts.
  */
-async function supervise(init: PartsInit, owned: Owned, signal: AbortSignal | undefined): Promise<RunningPeer> {
+async function supervise(
+  init: PartsInit & { readonly lock: DirectoryLock },
+  owned: Owned,
+  signal: AbortSignal | undefined,
+): Promise<RunningPeer> {
   const { directory, config, identity, logger, bootstrap } = init
   let parts = await retryAfterDamage(() => startParts(init, signal))
 
@@ -214,15 +218,30 @@ async function supervise(init: PartsInit, owned: Owned, signal: AbortSignal | un
   }
 
   const restarted = keepRunning()
-  const failed = restarted.then(() => new Promise<never>(() => {}))
-  failed.catch(() => {}) // Avoid an unhandled rejection if no caller uses `failed`.
-
-  const stop = async (): Promise<void> => {
+  const stopParts = async (): Promise<void> => {
     stopping.abort()
     await restarted.catch(() => {})
     await stopAll([...owned, ...parts.owned], logger)
   }
   let stoppingAll: Promise<void> | undefined
+  const stop = (): Promise<void> => {
+    stoppingAll ??= stopParts()
+    return stoppingAll
+  }
+
+  // Without its lock, this peer could restart in the directory of another peer.
+  const lost = Promise.withResolvers<void>()
+  const lockWatch = watchLock(init.lock, { report: lost.resolve, logger })
+  owned.push(() => lockWatch.stop())
+  const stoppedWithoutDirectory = lost.promise.then(async () => {
+    await stop()
+    throw new DataLossError(
+      `${directory.path} was deleted or replaced, so the peer has stopped. Mount its disk and start the peer again, or join the cluster as a new peer`,
+    )
+  })
+
+  const failed = Promise.race([restarted.then(() => new Promise<never>(() => {})), stoppedWithoutDirectory])
+  failed.catch(() => {}) // Avoid an unhandled rejection if no caller uses `failed`.
 
   return {
     peerId: identity.peerId,
@@ -236,10 +255,7 @@ async function supervise(init: PartsInit, owned: Owned, signal: AbortSignal | un
       leaderTasks.push(leaderTask)
       parts.peer.whileLeading(leaderTask)
     },
-    stop: () => {
-      stoppingAll ??= stop()
-      return stoppingAll
-    },
+    stop,
   }
 }
 

@@ -5,8 +5,9 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 
+import { isWindows } from '../../../test/support/tools.ts'
 import { createClient } from '../../client/src/index.ts'
 import { cidOf } from '../../members/test/support/samples.ts'
 import { type Admit, initPeer, startPeer } from '../src/index.ts'
@@ -34,6 +35,25 @@ describe('startPeer()', () => {
     expect(told).toContainEqual(expect.stringMatching(/IPFS node cannot start.*not a directory/))
     await peer.stop()
   })
+
+  it.skipIf(isWindows)(
+    'stops when its data directory is deleted, and leaves the path to a new peer',
+    async () => {
+      const directory = join(parent, 'peer')
+      await init(directory)
+      const peer = await startPeer({ directory, logger: silentLogger })
+      onTestFinished(() => peer.stop())
+      await peer.cluster.ready()
+
+      await rm(directory, { recursive: true, maxRetries: 5 })
+      await expect(peer.failed).rejects.toThrow(/was deleted or replaced/u)
+      await expect(fetch(peer.api)).rejects.toThrow('fetch failed')
+
+      await init(directory)
+      await (await startPeer({ directory, logger: silentLogger })).stop()
+    },
+    30_000,
+  )
 
   it('says what a peer waits for if it has no cluster, no invitation and no list', async () => {
     const directory = join(parent, 'peer')

@@ -16,7 +16,7 @@ export type {
   OpenOptions,
 } from './key-value.ts'
 export { LevelEnvironment } from './level/level-environment.ts'
-export { lockDirectory } from './lock.ts'
+export { type DirectoryLock, lockDirectory } from './lock.ts'
 export { CREATING_DIRECTORY, DAMAGE_MARKER, DIFFERENCE_MARKER } from './names.ts'
 export { hasStorage, openStorage } from './open-storage.ts'
 export { StateFile, type StateFileComponents } from './state-file.ts'

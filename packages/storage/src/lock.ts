@@ -1,6 +1,6 @@
 /** Lets only one process use a data directory. Node.js has no file locks, but its SQLite has them on every system. */
 import { LockedError } from '@pinset/interface'
-import { isBusy, openLockFile } from '@pinset/resources'
+import { createSameFileCheck, isBusy, LOCK_FILE, openLockFile } from '@pinset/resources'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { DatabaseSync } from 'node:sqlite'
@@ -8,9 +8,11 @@ import type { DatabaseSync } from 'node:sqlite'
 /** Node.js closes a database when no variable refers to it any more, and this would release the lock. */
 const locks = new Set<DatabaseSync>()
 
-interface DirectoryLock {
+export interface DirectoryLock {
   /** This file has the id of the process. */
   readonly path: string
+  /** False if the directory was deleted or replaced, so that another process can lock its path. */
+  readonly isHeld: () => Promise<boolean>
   /** Further calls do nothing. */
   release(): Promise<void>
 }
@@ -43,6 +45,7 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   locks.add(database)
   return {
     path,
+    isHeld: createSameFileCheck(join(directory, LOCK_FILE)),
     async release() {
       if (locks.delete(database)) database.close()
     },

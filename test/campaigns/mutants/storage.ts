@@ -14,6 +14,15 @@ export const storageMutants: readonly Mutant[] = [
     test: { file: 'test/simulation/scenarios/peer/storage.test.ts' },
   },
   {
+    id: 's-deleted-log-confirms-writes',
+    breaks: 'P5',
+    file: `${src}/level/level-store.ts`,
+    find: 'if (!isAtPath) throw',
+    replace: 'if (!isAtPath && !sync) throw',
+    harm: 'A peer whose data directory was deleted still counts for the majority, although it stores nothing.',
+    test: { file: 'packages/storage/test/level/deleted-directory.test.ts' },
+  },
+  {
     id: 's-term-goes-back',
     breaks: 'P6',
     file: `${src}/log/log-batch.ts`,

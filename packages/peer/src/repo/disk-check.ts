@@ -1,11 +1,13 @@
 /** Watches the disk of the database while the peer runs. */
 import type { Logger } from '@pinset/interface'
 import { Worker } from '@pinset/resources'
+import type { DirectoryLock } from '@pinset/storage'
 import { randomBytes } from 'node:crypto'
 import { rm, statfs, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 
 export const REOPEN_PAUSE_MS = 5_000
+const LOCK_CHECK_MS = 1_000
 /** To open, the two databases need up to 16 MB. */
 const FREE_SPACE_BYTES = 32e6
 
@@ -20,6 +22,21 @@ export function waitForWritableDisk(
 
     const areWritable = await Promise.all(paths.map((path) => hasCapacity(path)))
     if (areWritable.includes(false)) return REOPEN_PAUSE_MS
+
+    report()
+    return Infinity
+  })
+  void worker.start()
+  return worker
+}
+
+/** Calls `report` when the locked directory was deleted or replaced. */
+export function watchLock(
+  lock: DirectoryLock,
+  { report, logger }: { readonly report: () => void; readonly logger: Logger },
+): Worker {
+  const worker = new Worker({ task: 'check the data directory', logger }, async () => {
+    if (await lock.isHeld()) return LOCK_CHECK_MS
 
     report()
     return Infinity

@@ -1,8 +1,9 @@
 /** An open LevelDB database. */
 import { CorruptError, StoppedError } from '@pinset/interface'
-import { syncDirectory } from '@pinset/resources'
+import { createSameFileCheck, syncDirectory } from '@pinset/resources'
 import type { ClassicLevel, Iterator, Snapshot } from 'classic-level'
 import { readdir } from 'node:fs/promises'
+import { join } from 'node:path'
 
 import type {
   BatchOperation,
@@ -168,6 +169,7 @@ export class LevelStore extends LevelReader implements KeyValueStore {
   readonly #onSafe: () => Promise<void>
   readonly #onSync: (durationMs: number) => void
   readonly #syncRecord: SyncRecord | undefined
+  readonly #isAtPath: () => Promise<boolean>
   /** Numbers of the tables that were checked. */
   #checked = new Set<number>()
   readonly #snapshots = new Set<LevelSnapshot>()
@@ -189,6 +191,8 @@ export class LevelStore extends LevelReader implements KeyValueStore {
     this.#onSafe = onSafe
     this.#onSync = onSync
     this.#syncRecord = syncRecord
+    // LevelDB keeps this file open.
+    this.#isAtPath = createSameFileCheck(join(path, 'LOCK'))
   }
 
   /** Only one batch is written at a time, because LevelDB would not keep their order. */
@@ -257,12 +261,15 @@ export class LevelStore extends LevelReader implements KeyValueStore {
       else batch.del<Uint8Array>(operation.key, BINARY)
     }
 
-    const startMs = performance.now()
-    await batch.write({ sync })
     if (!sync) {
+      await batch.write()
       this.#hasUnsynced = true
       return
     }
+
+    const startMs = performance.now()
+    const [, isAtPath] = await Promise.all([batch.write({ sync }), this.#isAtPath()])
+    if (!isAtPath) throw new Error(`${this.path} was deleted or replaced while it was open`)
 
     if (this.#hasUnsynced) await this.#syncOlderLogs()
     // On macOS, LevelDB's sync only hands the data to the drive. A sync of Node.js then makes the drive write its whole
