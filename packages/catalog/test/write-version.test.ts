@@ -240,6 +240,25 @@ describe('a repeated pin with an idempotency key', () => {
     expect(await site.pin('a', { expireAtMs }, key)).toMatchObject({ pin: { expireAtMs } })
   })
 
+  it('reports the expiry like the first call, which has replaced the stronger request', async () => {
+    const [site, key] = [await startName(), createIdempotencyKey()]
+    await site.pin('a', { name: '' })
+
+    expect(await site.pin('a', { expireAtMs }, key)).toMatchObject({ pin: { expireAtMs } })
+    expect(await site.pin('a', { expireAtMs }, key)).toMatchObject({ pin: { expireAtMs } })
+  })
+
+  it('reports a permanent pin if a change has come between an interrupted call and its repetition', async () => {
+    const [site, key] = [await startName(), createIdempotencyKey()]
+    await site.pin('a', { name: '' })
+    vi.spyOn(site.consensus, 'logUnpin').mockRejectedValueOnce(new Error('the client has left'))
+    await expect(site.pin('a', { expireAtMs }, key)).rejects.toThrow('the client has left')
+    await site.pin('a', { owner: 'bob', expireAtMs })
+
+    expect(await site.pin('a', { expireAtMs }, key)).toMatchObject({ pin: { expireAtMs: null } })
+    expect(await site.pin('a', { expireAtMs }, createIdempotencyKey())).toMatchObject({ pin: { expireAtMs } })
+  })
+
   it('leaves a stronger request that came after the first call', async () => {
     const [site, key] = [await startName(), createIdempotencyKey()]
     await site.pin('a', { name: '' })

@@ -183,7 +183,8 @@ function placeVersion(read: ReadName, next: PinRequest, { onlyAdds = false }: Op
   const { newest, number } = read
   if (newest?.cid.equals(next.cid) !== true) return append(read, next)
 
-  // An update brings the options of another pin, which may have fewer copies.
+  // `pin update` copies the options of another pin, which may have fewer copies. So it never weakens the newest
+  // version.
   const mayWeaken = !onlyAdds && read.updated === undefined && read.stronger.includes(read.same as StoredRequest)
   if (isWeaker(next, newest) && !mayWeaken) return append(read, next)
 

@@ -25,7 +25,7 @@ import {
   type VersionWriteOptions,
 } from '@pinset/interface'
 import { explainNoLeader } from '@pinset/members'
-import { allocationsOf, ownedBy, requestIdOf, retryOnConflict } from '@pinset/model'
+import { allocationsOf, isWeaker, ownedBy, requestIdOf, retryOnConflict } from '@pinset/model'
 
 import { checkSettings } from '../checks/validate-pin.ts'
 import { decide, type Decision, hasFactors } from './decide-version.ts'
@@ -177,16 +177,20 @@ async function attemptVersion(
   const { outcome, revision } = await commit(components, read, decision, { ...options, ...conditions })
   if (outcome.kind !== 'pinned') return { outcome, revision }
 
-  if (!isRepetition(revision, read, options)) {
+  const isRepeated = isRepetition(revision, read, options)
+  if (!isRepeated) {
     await removeReplaced(components, read, decision, outcome.request, { ...options, minRevision: revision })
   } else if (read.stronger.length > 0 && read.record?.modifiedIndex === outcome.modifiedIndex) {
-    // The pin has not changed since the first call, so that call has ended before its removals.
+    // A stronger request remains and the pin is unchanged, so the first call stopped before its removals. Finish them.
     await removeReplaced(components, read, decision, outcome.request, { ...options, minRevision: read.revision })
   }
 
   const added = { version: outcome.request.version, isAdded: decision.isNew, wasPinned: read.record !== undefined }
   const result = { ...outcome, ...added, settings: decision.settings }
-  if (read.stronger.length === 0 || !decision.moved?.length) return { outcome: result, revision }
+  const mayHaveReplaced = isRepeated
+    ? isWeaker(outcome.request, outcome.pin)
+    : read.stronger.length > 0 && Boolean(decision.moved?.length)
+  if (!mayHaveReplaced) return { outcome: result, revision }
 
   // The outcome still has the options of the removed requests.
   const after = await components.consensus.find([read.given.cid], {
