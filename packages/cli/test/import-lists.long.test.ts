@@ -176,7 +176,9 @@ describe('state import on a real peer', { timeout: 120_000 }, () => {
       { name: 'folder/2020', cid: folder, size: 1 },
       { name: 'folder', cid: await cidText('other'), size: 1 },
     ]
-    const ran = await send(lines.map((line) => `${JSON.stringify(line)}\n`).join(''), ['--replace', '--yes'])
+    const added = await peer.must(['add', '--json', join(await peer.writeFiles({ 'joined/a': 'a' }), 'joined')])
+    const list = [...lines.map((line) => JSON.stringify(line)), added.trim(), ''].join('\n')
+    const ran = await send(list, ['--replace', '--yes'])
 
     expect(ran).toMatchObject({ code: 2, stderr: expect.stringContaining('from line 1 on were not pinned') })
     expect(await find(folder)).toBeDefined()

@@ -29,6 +29,8 @@ const PINSET_KEYS = [
   'unchecked_blocks',
 ]
 const CLUSTER_KEYS = new Set(['name', 'cid', 'bytes', 'size', 'allocations', ...PINSET_KEYS])
+/** The name of the folder that `add -w` puts around its arguments. */
+const WRAPPER = ''
 /** Limits the memory for the names in `OpenFolders`. */
 const MAX_OPEN_CHARACTERS = 1 << 20
 
@@ -96,7 +98,7 @@ class OpenFolders {
   /** The number of the first line with a file of each folder. */
   readonly #firstLines = new Map<string, number>()
   #characters = 0
-  /** The first folder whose line has come, while no line has shown that this is the output of `add`. */
+  /** The first folder whose line has come, but may not be from `add`. */
   #doubtful: readonly [name: string, line: number] | undefined
 
   open(name: string, line: number): void {
@@ -107,11 +109,14 @@ class OpenFolders {
     if (this.#characters > MAX_OPEN_CHARACTERS) throw listError(`line ${line} is in one of too many folders`)
   }
 
-  /** @param isCertain - the line is from `add`. A wrapper has such a line, and the folders in it may have none. */
+  /**
+   * @param isCertain - only `add` prints such a line. With `add -w`, only the line of the wrapper is certain, so it
+   *   also confirms the folders before it.
+   */
   close(name: string, isCertain: boolean): void {
     const line = this.#firstLines.get(name)
-    if (isCertain) this.#doubtful = undefined
-    else if (line !== undefined) this.#doubtful ??= [name, line]
+    if (isCertain && name === WRAPPER) this.#doubtful = undefined
+    if (!isCertain && line !== undefined) this.#doubtful ??= [name, line]
 
     if (this.#firstLines.delete(name)) this.#characters -= name.length
   }
@@ -122,8 +127,8 @@ class OpenFolders {
 
     const [name, line] = first
     throw new InvalidRequestError(
-      `the files of ${JSON.stringify(name.slice(0, 80))} from line ${line} on were not pinned, because no line of \`add\` for this folder follows; ` +
-        'use the whole output of `add`, or keep only the CIDs and names to pin each file',
+      `the files of ${JSON.stringify(name.slice(0, 80))} from line ${line} on were not pinned, because no later line shows that \`add\` has pinned this folder; ` +
+        'use the whole output of an `add` that pins, or keep only the CIDs and names to pin each file',
     )
   }
 }
