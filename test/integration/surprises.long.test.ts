@@ -40,7 +40,7 @@ describe('a command', { timeout: 60_000 }, () => {
     await peer.must(['pin', 'add', file])
 
     const { stderr } = await peer.run(['pin', 'add', `${folder}/file`, '--name', 'part', '--expire-in', '1h'])
-    expect(stderr).toContain('part@1 was permanent, and now expires')
+    expect(stderr).toContain('the pin of this CID was permanent, and now expires')
   })
 
   it('says that a name has replaced a pin without a name', async () => {

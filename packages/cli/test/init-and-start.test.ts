@@ -1,6 +1,6 @@
 import { createClient } from '@pinset/client'
 import { InvalidRequestError, LockedError, PeerUnreachableError } from '@pinset/interface'
-import { mkdtemp, open, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, open, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
@@ -372,6 +372,13 @@ describe('target.ts', () => {
     for (const api of [fixture.url, `127.0.0.1:${port}`, `/ip4/127.0.0.1/tcp/${port}`]) {
       expect((await runCommand(['version', '--data', directory, '--api', api])).code).toBe(0)
     }
+  })
+
+  it('names the peer in a home directory, instead of advising to create one on an old disk', async () => {
+    await mkdir(join(directory, '.pinset'), { recursive: true })
+    await writeFile(join(directory, '.pinset', 'config.json'), '{}')
+
+    expect((await runCommand(['ls', '--data', directory])).stderr).toContain('but there is one below it; use --data')
   })
 
   it('says what to do if the directory contains no peer, a stopped peer or a damaged run.json', async () => {

@@ -57,7 +57,7 @@ export class IpfsNodeProcess implements Startable {
     return this.#child?.pid
   }
 
-  /** Why the last start has failed. Undefined if it has not. */
+  /** Why the node cannot be used: its last start has failed, or another user owns the folder of its socket. */
   get startError(): string | undefined {
     if (this.#findFolderOwner() !== 'other') return this.#startError
 

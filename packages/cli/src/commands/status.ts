@@ -89,6 +89,9 @@ async function printDetails(context: Context, { cid, request }: FoundPin, { loca
   if (hint !== undefined) context.note(hint)
 }
 
+const NO_FAILED_PIN =
+  'no pin has failed on the peers that respond; if most machines are gone, see `pinset cluster recover --help`'
+
 export const RECOVER_PINS: Command = {
   summary: 'Try failed pins again now',
   description: 'Try all failed pins again now, or only one. The peers also do this by themselves, after some minutes.',
@@ -100,7 +103,7 @@ export const RECOVER_PINS: Command = {
 
 async function recover(context: Context, what: string | undefined, { local = false }): Promise<void> {
   const { client, names } = context
-  const list = { nothing: 'no pin has failed', removing: true, isLocal: local }
+  const list = { nothing: local ? 'no pin has failed on this peer' : NO_FAILED_PIN, removing: true, isLocal: local }
   if (what === undefined) {
     checkNoOwner(context)
     return await printAll(context, client.recoverAll({ local }), list)

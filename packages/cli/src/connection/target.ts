@@ -79,6 +79,11 @@ export function targetOf(options: TargetOptions, env: Environment): ClientInit {
     throw new CommandError(`no peer is running in ${directory}; start its container, and run the command in there`)
   }
 
+  const below = join(directory, '.pinset')
+  if (!hasPeer && existsSync(join(below, 'config.json'))) {
+    throw new CommandError(`there is no peer in ${directory}, but there is one below it; use --data ${quoted(below)}`)
+  }
+
   // Commands in the message need the option only for another directory than the usual one.
   const data = directory === dataDirectoryOf({}, env) ? '' : ` --data ${quoted(directory)}`
   throw new CommandError(

@@ -2,6 +2,9 @@
 import type { DomainStatus, ListedRequest } from '@pinset/client'
 import { ALL_PEERS, type GlobalPinInfo, type OwnedName, type Pin, UNNAMED } from '@pinset/interface'
 import { awaitsProvenance, ROUTING_IS_OFF, visibilityOf } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
+import * as raw from 'multiformats/codecs/raw'
+import { identity } from 'multiformats/hashes/identity'
 
 import type { Context } from '../context.ts'
 import type { PinFlags } from '../options/arguments.ts'
@@ -57,7 +60,13 @@ export function noteNotForeign(context: Context, info: GlobalPinInfo): void {
 
 /** After `--wait`: says that a pin without a visibility has not become public. */
 export function noteStaysPrivate(context: Context, written: Pin, info: GlobalPinInfo): void {
-  if (awaitsProvenance(written) && visibilityOf(info) === 'private' && context.isTerminal) context.note(STAYS_PRIVATE)
+  if (!context.isTerminal || containsAll(info.cid)) return
+  if (awaitsProvenance(written) && visibilityOf(info) === 'private') context.note(STAYS_PRIVATE)
+}
+
+/** Whether a CID contains all its content, so that whoever has the CID needs no peer. */
+function containsAll({ code, multihash }: CID): boolean {
+  return multihash.code === identity.code && code === raw.code
 }
 
 /** Says that this peer will not search for the content of a pin. */
@@ -69,7 +78,7 @@ export function noteRoutingOff(context: Context, { needsRouting = false }: Globa
  * Warns if a permanent pin now expires, and says how to undo that.
  *
  * @param before - includes the request as it was, unless it is new.
- * @param replaced - the requests whose place it has taken.
+ * @param replaced - the requests that `request` has replaced.
  */
 export function noteNewExpiry(
   context: Context,
@@ -78,13 +87,12 @@ export function noteNewExpiry(
   replaced: readonly ListedRequest[] = [],
 ): void {
   const earlier = [...before.filter(({ id }) => id === request.id), ...replaced]
-  const wasPermanent = earlier.some(({ expireAtMs }) => expireAtMs === null)
-  if (request.expireAtMs === null || !wasPermanent) return
+  const permanent = earlier.find(({ expireAtMs }) => expireAtMs === null)
+  if (request.expireAtMs === null || permanent === undefined) return
 
+  const subject = permanent.id === request.id ? versionText(request) : 'the pin of this CID'
   const undo = commandText('pin set --expire-in never', context.options.owner, versionText(request))
-  context.note(
-    `${versionText(request)} was permanent, and now expires at ${dateText(request.expireAtMs)} UTC; to keep it: ${undo}`,
-  )
+  context.note(`${subject} was permanent, and now expires at ${dateText(request.expireAtMs)} UTC; to keep it: ${undo}`)
 }
 
 /** Says that a pin without a name is gone, so that the content now depends on this name. */

@@ -63,7 +63,8 @@ const ADVICE: { readonly [Code in DiagnosisCode]: (facts: Diagnosis<Code>) => st
   'log-damaged': () =>
     'If most voters have lost data, stop all peers, and run "pinset cluster recover" on the healthiest one',
   'only-copy-damaged': () =>
-    'Restore a copy of the data directory; or run "pinset init" in another directory and pin the content there',
+    'Restore the newest file of the folder "backups" in a new data directory, with "pinset cluster restore FILE"; ' +
+    'then copy the content with "pinset state import-blocks"',
   'state-damaged': () =>
     'If the cluster has other peers, use one of them. Otherwise restore the newest file of the folder "backups" ' +
     'in a new data directory, with "pinset cluster restore FILE"',
