@@ -106,7 +106,7 @@ const KEY: Edits = {
     'only-adding': ['{ ...options, ...condition }', '{ ...options, ...condition, idempotencyKey: undefined }'],
   },
   'packages/catalog/src/versions/write-version.ts': {
-    'removes-again': ['if (!isRepetition(revision, read, options))', 'if (true)'],
+    'removes-again': ['if (!isRepeated)', 'if (true)'],
   },
 }
 

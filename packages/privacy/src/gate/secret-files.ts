@@ -9,9 +9,11 @@ import type { CID } from 'multiformats/cid'
 import { basename } from 'node:path'
 
 /** People do not see these files in their folders, and they often have secrets. */
-const SECRET_NAME = /^\.(?:git|ssh|npmrc|htpasswd|env|env\.(?!(?:example|sample|template)$).+)$/iu
+const HIDDEN_NAME = /^\.(?:git|ssh|npmrc|htpasswd|env|env\.(?!(?:example|sample|template)$).+)$/iu
+/** A data directory of Pinset, its keys and its backups. */
+const PINSET_NAME = /^(?:\.pinset|cluster\.key|local\.token|pinset(?:-.+)?\.backup)$/iu
 /** Everything inside these folders counts as secret too. */
-const SECRET_FOLDER = /^\.(?:git|ssh)$/iu
+const SECRET_FOLDER = /^\.(?:git|ssh|pinset)$/iu
 
 const MAX_BLOCKS = 200_000
 /** The search fails if no block arrives for this time. */
@@ -114,9 +116,13 @@ export class SecretFiles {
   }
 }
 
+function isSecretName(name: string): boolean {
+  return HIDDEN_NAME.test(name) || PINSET_NAME.test(name)
+}
+
 function findSecretName(path: string): string | undefined {
   const name = basename(path)
-  return SECRET_NAME.test(name) ? name : path.split(/[/\\]/u).find((folder) => SECRET_FOLDER.test(folder))
+  return isSecretName(name) ? name : path.split(/[/\\]/u).find((folder) => SECRET_FOLDER.test(folder))
 }
 
 /** The links of a block that may lead to a folder. */
@@ -128,7 +134,7 @@ function listSteps({ cid, path }: Step, block: Uint8Array): readonly Step[] {
   const entries = node.entries.map((entry) => {
     const name = entry.name.toString()
     const whole = path === '' ? name : `${path}/${name}`
-    return { cid: entry.cid, path: whole.slice(-MAX_PATH_CHARACTERS), isSecret: SECRET_NAME.test(name) }
+    return { cid: entry.cid, path: whole.slice(-MAX_PATH_CHARACTERS), isSecret: isSecretName(name) }
   })
   return [...entries, ...node.shards.map((shard) => ({ cid: shard.cid, path }))]
 }
