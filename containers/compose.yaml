@@ -11,7 +11,7 @@ x-peer: &peer
   command: [pinset, start]
   environment:
     PINSET_PEERS: alice,bob,carol
-    PINSET_SECRET: ${PINSET_SECRET:?is missing; containers/README.md says how to make it}
+    PINSET_SECRET: ${PINSET_SECRET:?containers/README.md says how to make it}
     PINSET_API_LINK_URL: http://localhost:9098
   healthcheck:
     test: [CMD, pinset, id]

@@ -137,6 +137,12 @@ describe.runIf(canRunContainers())('containers/', { timeout: 900_000 }, () => {
       },
     )
 
+    it('keeps relative paths out of the data directory', async () => {
+      expect(await shell('podman exec pinset ls -A')).toBe('')
+      await expect(shell('podman exec pinset pinset state export pinset.backup')).rejects.toThrow(/permission/iu)
+      await expect(shell('podman exec pinset pinset add --public /data/cluster.key')).rejects.toThrow('secrets')
+    })
+
     it('restores a backup in a second container, and stops cleanly', async () => {
       await shell(`podman exec pinset pinset pin add --no-status --name kept ${cidOf('kept')}`)
       expect(await type('Commands that need a stopped peer')).toContain('Start the container')
@@ -153,6 +159,8 @@ describe.runIf(canRunContainers())('containers/', { timeout: 900_000 }, () => {
     const [alice, bob, carol] = PEERS.map(containerOf) as [string, string, string]
     let photo = ''
     let clusterId = ''
+    let token = ''
+    const withToken = (text: string): string => `export PINSET_TOKEN=${token}\n${text}`
 
     async function expectSameCluster(names = PEERS): Promise<void> {
       await waitForCluster(names, containerOf)
@@ -167,7 +175,8 @@ describe.runIf(canRunContainers())('containers/', { timeout: 900_000 }, () => {
       await type('Compose')
       await waitForCluster(PEERS, containerOf)
       for (const container of [alice, bob, carol]) await shell(`podman healthcheck run ${container}`)
-      await shell(`curl -f --oauth2-bearer ${await type('Compose', 1)} http://localhost:9094/users`)
+      token = await type('Compose', 1)
+      await shell(`curl -f --oauth2-bearer ${token} http://localhost:9094/users`)
 
       const readUp = (): Promise<string> => shell("curl -f 'http://localhost:9090/api/v1/query?query=sum(up)'")
       await until('Prometheus reads three peers', async () => (await readUp()).includes('"3"'), PATIENCE)
@@ -177,12 +186,24 @@ describe.runIf(canRunContainers())('containers/', { timeout: 900_000 }, () => {
       clusterId = (await readStatus(alice)).clusterId
     })
 
+    it('adds a folder of the host twice, and gets it back', async () => {
+      await shell('mkdir photos && (umask 077; openssl rand 300000 >photos/cat)')
+      await type('Add and get files', 0, withToken)
+      await shell('diff -r photos copy && rm -r copy && openssl rand 1000 >photos/dog')
+      await type('Add and get files', 0, withToken)
+      await shell('diff -r photos copy')
+
+      const link = await shell(`podman exec ${alice} pinset link photos 2>&1`)
+      expect(link).toContain('PINSET_API_LINK_URL')
+      expect(link).not.toContain('pinset config')
+    })
+
     it('brings back a peer that has lost its volume', async () => {
-      const { peerId } = await readStatus(bob)
+      const { peerId } = await readStatus(alice)
       await type('Replace a volume')
 
       await expectSameCluster()
-      expect((await readStatus(bob)).peerId).not.toBe(peerId)
+      expect((await readStatus(alice)).peerId).not.toBe(peerId)
     })
 
     it('goes on when all peers have new addresses', async () => {
@@ -232,10 +253,30 @@ describe.runIf(canRunContainers())('containers/', { timeout: 900_000 }, () => {
     })
 
     it('recovers from one volume', async () => {
-      expect(await type('Recover')).toContain('Start its container')
+      expect(await type('Recover')).toMatch(
+        /alice is now the only peer of the cluster.*Start its container.*join by themselves/su,
+      )
       await type('Recover', 1)
       await waitForCluster(PEERS, containerOf)
       await type('Recover', 2)
+      await expectSameCluster()
+    })
+
+    it('restores a backup and a saved volume after the loss of all peers', async () => {
+      await type('Back up and restore')
+      await shell(`
+        docker compose down
+        podman volume create olddisk
+        cp -a "$(podman volume inspect --format '{{.Mountpoint}}' pinset_bob)/." "$(podman volume inspect --format '{{.Mountpoint}}' olddisk)"
+        docker compose down --volumes`)
+
+      expect(await type('Back up and restore', 1)).toContain('pinset cluster new-secret')
+      await waitForCluster(['alice'], containerOf)
+      await type('Back up and restore', 2)
+      await waitForCluster(PEERS, containerOf)
+      await type('Back up and restore', 3, withToken)
+
+      clusterId = (await readStatus(alice)).clusterId
       await expectSameCluster()
     })
   })

@@ -4,7 +4,7 @@ import type { RecoveryPlan } from '@pinset/peer'
 
 import { CommandError } from '../command-error.ts'
 import type { Command } from '../command.ts'
-import { isInContainer } from '../connection/container.ts'
+import { hasPeerList, isInContainer } from '../connection/container.ts'
 import type { Context } from '../context.ts'
 import { dateText, quoted } from '../output/format.ts'
 import { confirm } from '../views/confirm.ts'
@@ -42,7 +42,9 @@ async function recover(context: Context, { yes = false }): Promise<void> {
   const lines = [
     `${recovered.name} is now the only peer of the cluster. Next:`,
     isContainer ? '1. Start its container.' : `1. Start it: \`pinset up${data}\``,
-    `2. Add other machines: \`pinset invite${data}\``,
+    hasPeerList(context.io.env)
+      ? '2. Start the other listed machines without data. They join by themselves.'
+      : `2. Add other machines: \`pinset invite${data}\``,
     `3. If an old machine comes back, run \`${rejoin}\` there with a new invitation.`,
   ]
   if (replication.min > 1) {

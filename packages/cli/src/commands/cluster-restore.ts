@@ -1,9 +1,10 @@
 /** `pinset cluster restore` and `pinset cluster resume`. */
+import type { Environment } from '@pinset/config'
 import { countText } from '@pinset/model'
 
 import { CommandError } from '../command-error.ts'
 import type { Command } from '../command.ts'
-import { isInContainer } from '../connection/container.ts'
+import { hasPeerList, isInContainer } from '../connection/container.ts'
 import { findRunningPeer, namedApi } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import { explainDamage } from '../files/backup-pins.ts'
@@ -46,15 +47,21 @@ async function restore(context: Context, path: string, { force = false, dryRun =
   const { peerId, movedAside } = await initPeer({ directory, env: io.env, mode, force }).catch(explainDamage)
 
   const aside = movedAside === null ? '' : `The files that were there are now in ${movedAside}.\n`
-  const nextSteps = withDataOption(nextStepsText(isInContainer(io.env)), options.data)
+  const nextSteps = withDataOption(nextStepsText(io.env), options.data)
   const text = `Restored the cluster in ${directory}.\n${aside}${nextSteps}`
   await context.print({ peerId, directory, movedAside }, text)
 }
 
-function nextStepsText(isContainer: boolean): string {
+function nextStepsText(env: Environment): string {
+  const isContainer = isInContainer(env)
+  const openGateway = isContainer ? 'publish the port 9098' : '`pinset config api.gateway 0.0.0.0:9098`'
+  const addMachines = hasPeerList(env)
+    ? 'Run `pinset cluster new-secret` here. Then start the other listed machines without data; with data, they stay a separate cluster'
+    : 'Add other machines: run `pinset invite` here'
+
   return `The cluster is on hold: it signs nothing, and serves nothing to outsiders or followers. Next:
 1. The backup has no settings of machines. Check the name, addresses and Kubo: \`pinset config\`
-   If other machines must reach your sites and links: \`pinset config api.gateway 0.0.0.0:9098\`
+   If other machines must reach your sites and links: ${openGateway}
    A Kubo gives its blocks to everybody, also during the hold.
 2. ${isContainer ? 'Start the container of the peer.' : 'Start the peer: `pinset up`'}
 3. Copy the content from an old disk: \`pinset state import-blocks DIR\`
@@ -62,7 +69,7 @@ function nextStepsText(isContainer: boolean): string {
 4. Repeat what you have revoked, removed, denied or made private since the backup, and each higher --keep.
    Old tokens work again at once, and old content is served again after the hold.
 5. End the hold, unless the old cluster still runs: \`pinset cluster resume\`
-6. Add other machines: run \`pinset invite\` here`
+6. ${addMachines}`
 }
 
 async function checkBackup(context: Context, file: ListFile): Promise<void> {

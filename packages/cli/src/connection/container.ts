@@ -14,3 +14,8 @@ export const USE_SECOND_CONTAINER =
 export function isInContainer(env: Environment): boolean {
   return env['PINSET_CONTAINER'] === 'true'
 }
+
+/** Whether the peer starts with a list of machines, so that empty machines of this list join without an invitation. */
+export function hasPeerList(env: Environment): boolean {
+  return Boolean(env['PINSET_PEERS'])
+}

@@ -76,7 +76,9 @@ export function targetOf(options: TargetOptions, env: Environment): ClientInit {
   if (url !== undefined) return { ...withToken(url, localToken(directory)), fetch: createLocalFetch(directory, url) }
 
   if (isInContainer(env)) {
-    throw new CommandError(`no peer is running in ${directory}; start its container, and run the command in there`)
+    throw new CommandError(
+      `no peer is running in ${directory}; if its container has just started, try again; otherwise start it, and run the command in there`,
+    )
   }
 
   const below = join(directory, '.pinset')

@@ -1,10 +1,13 @@
 /** Says who cannot open a printed URL of the public gateway, and what is missing for them. */
 import { reachOf } from '@pinset/endpoints'
 
+import { isInContainer } from '../connection/container.ts'
 import type { Context } from '../context.ts'
 import { withDataOption } from '../output/format.ts'
 
 const OPEN_GATEWAY = 'run `pinset config api.gateway 0.0.0.0:9098`, restart the peer, and repeat this command'
+/** The image sets the address of the gateway with a variable, so `pinset config` would have no effect. */
+const OPEN_CONTAINER = 'publish the port 9098 of the container, set PINSET_API_LINK_URL, and repeat this command'
 
 /**
  * Prints nothing if the host of the URL may be reachable from the internet.
@@ -18,6 +21,11 @@ export function noteReach(context: Context, url: string | undefined, proxyAdvice
 
   const reach = reachOf(url)
   if (reach === 'internet') return
+
+  if (isInContainer(context.io.env)) {
+    const where = reach === 'machine' ? 'on this machine' : 'in the local network'
+    return note(`This address works only ${where}. For other machines, ${OPEN_CONTAINER}.`)
+  }
 
   note(
     reach === 'machine'
