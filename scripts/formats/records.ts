@@ -9,8 +9,8 @@ import protobuf from 'protobufjs'
 /** The lines of each version, the oldest version first. */
 export type Records = readonly (readonly string[])[]
 
-/** The newest version that a release has (0: none). Its record and all older records never change. */
-export const RELEASED_VERSION = 0
+/** The newest version that is frozen for a release. Its record and all older records never change. */
+export const RELEASED_VERSION = 1
 
 const HEADING = '# What this version has added. `npm run formats` writes this file; see docs/decisions/formats.md.'
 
