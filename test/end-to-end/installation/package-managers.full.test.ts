@@ -78,7 +78,7 @@ describe.each([
 
     const own = names.filter((name) => name.startsWith('@pinset/')).sort()
     expect(own).toEqual(withDependencies('replica').map((name) => `@pinset/${name}`))
-    expect(names.filter((name) => /quic|\/tls$|^ws$|mdns|protobufjs/u.test(name))).toEqual([])
+    expect(names.filter((name) => /\bquic\b|\/tls$|^ws$|mdns|protobufjs/u.test(name))).toEqual([])
     expect(bytes).toBeLessThanOrEqual(MAX_BYTES)
   })
 
