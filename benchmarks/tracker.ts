@@ -164,7 +164,8 @@ const results = await takeTurns([...programs.keys()], runs, async (side) => {
   if (loads.length > 0) {
     await withCleanUp(async (stack) => {
       const cluster = await startPeers(stack, program, 3)
-      for (const load of loads) figures.set(load, await measureLoad(stack, cluster, load))
+      // The Kubo of a load must end with it, or the peers would ask it for the absent pins.
+      for (const load of loads) figures.set(load, await withCleanUp((own) => measureLoad(own, cluster, load)))
     })
   }
   if (rows.includes(JOIN)) figures.set(JOIN, await withCleanUp((stack) => measureJoin(stack, program)))
