@@ -18,7 +18,7 @@ export const storageMutants: readonly Mutant[] = [
     breaks: 'P5',
     file: `${src}/level/level-store.ts`,
     find: 'if (!isAtPath) throw',
-    replace: 'if (!isAtPath && !sync) throw',
+    replace: 'if (!isAtPath && nowMs < 0) throw',
     harm: 'A peer whose data directory was deleted still counts for the majority, although it stores nothing.',
     test: { file: 'packages/storage/test/level/deleted-directory.test.ts' },
   },

@@ -21,6 +21,8 @@ export class Health {
   readonly #components: HealthComponents
   readonly #self: ClusterInit
   readonly #alerts = new Alerts()
+  /** From the last change of the status. Reports come often, and a new status computes the digest of the state. */
+  #stuck: readonly Problem[] = []
 
   constructor(components: HealthComponents, self: ClusterInit) {
     this.#components = components
@@ -36,9 +38,9 @@ export class Health {
     const { consensus, ipfsConnections, reports, watch } = this.#components
     const observeProblems = (): void => this.#observeProblems()
 
-    this.#alerts.observe(consensus.status(), Date.now())
+    this.#observeStatus(consensus.status())
     return [
-      consensus.events.on('status:change', (status) => this.#alerts.observe(status, Date.now())),
+      consensus.events.on('status:change', (status) => this.#observeStatus(status)),
       consensus.events.on('status:change', observeProblems),
       ipfsConnections.onAlert((alert) => this.#alerts.add(alert)),
       reports.onReport(observeProblems),
@@ -65,11 +67,15 @@ export class Health {
     }
   }
 
+  #observeStatus(status: Parameters<Alerts['observe']>[0]): void {
+    this.#stuck = findStuckMembers(status)
+    this.#alerts.observe(status, Date.now())
+  }
+
   #observeProblems(): void {
-    const { consensus, featureProblems } = this.#components
+    const { featureProblems } = this.#components
     const ofFeatures = featureProblems().map((each) => featureToProblem(each, this.#self.peerId))
-    const stuck = findStuckMembers(consensus.status())
-    this.#alerts.observeProblems([...stuck, ...this.#findIpfsProblems(), ...ofFeatures], Date.now())
+    this.#alerts.observeProblems([...this.#stuck, ...this.#findIpfsProblems(), ...ofFeatures], Date.now())
   }
 
   #findIpfsProblems(): readonly Problem[] {

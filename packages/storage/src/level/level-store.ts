@@ -31,6 +31,9 @@ const BEYOND_ALL_KEYS = Uint8Array.of(0xff, 0xff)
 /** A read of so few keys takes less time than passing it to another thread. */
 const MAX_KEYS_AT_ONCE = 8
 
+/** A deletion is noticed this much later at most. That is no worse than a deletion just after a write. */
+const PATH_CHECK_MS = 100
+
 async function attempt<Value>(read: () => Value | Promise<Value>): Promise<Value> {
   try {
     return await read()
@@ -170,6 +173,7 @@ export class LevelStore extends LevelReader implements KeyValueStore {
   readonly #onSync: (durationMs: number) => void
   readonly #syncRecord: SyncRecord | undefined
   readonly #isAtPath: () => Promise<boolean>
+  #nextPathCheckMs = 0
   /** Numbers of the tables that were checked. */
   #checked = new Set<number>()
   readonly #snapshots = new Set<LevelSnapshot>()
@@ -268,8 +272,7 @@ export class LevelStore extends LevelReader implements KeyValueStore {
     }
 
     const startMs = performance.now()
-    const [, isAtPath] = await Promise.all([batch.write({ sync }), this.#isAtPath()])
-    if (!isAtPath) throw new Error(`${this.path} was deleted or replaced while it was open`)
+    await Promise.all([batch.write({ sync }), this.#checkPath(startMs)])
 
     if (this.#hasUnsynced) await this.#syncOlderLogs()
     // On macOS, LevelDB's sync only hands the data to the drive. A sync of Node.js then makes the drive write its whole
@@ -278,6 +281,15 @@ export class LevelStore extends LevelReader implements KeyValueStore {
 
     this.#syncRecord?.synced(operations.length)
     this.#onSync(performance.now() - startMs)
+  }
+
+  /** The system accepts writes to deleted files, but they end with this process. */
+  async #checkPath(nowMs: number): Promise<void> {
+    if (nowMs < this.#nextPathCheckMs) return
+
+    this.#nextPathCheckMs = nowMs + PATH_CHECK_MS
+    const isAtPath = await this.#isAtPath()
+    if (!isAtPath) throw new Error(`${this.path} was deleted or replaced while it was open`)
   }
 
   /**

@@ -1,7 +1,7 @@
 /** A system lets a process write to files that were deleted. Such writes are lost when the process ends. */
 import { cp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { isWindows } from '../../../../test/support/tools.ts'
 import { LevelEnvironment } from '../../src/index.ts'
@@ -17,6 +17,8 @@ describe.skipIf(isWindows)('an open log', () => {
     await rm(join(directory, 'consensus'), { recursive: true })
     if (what === 'replaced') await cp(copy, join(directory, 'consensus'), { recursive: true })
 
+    const later = vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 100)
+    onTestFinished(() => later.mockRestore())
     await expect(write({ entries: [entry(3, 1)] })).rejects.toThrow('was deleted or replaced')
   })
 })
