@@ -236,7 +236,7 @@ async function supervise(
   const stoppedWithoutDirectory = lost.promise.then(async () => {
     await stop()
     throw new DataLossError(
-      `${directory.path} was deleted or replaced, so the peer has stopped. Mount its disk and start the peer again, or join the cluster as a new peer`,
+      `${directory.path} or its lock file was deleted, moved or replaced, so the peer has stopped. Check that its disk is mounted, and start the peer again. If its data is gone, join the cluster as a new peer`,
     )
   })
 

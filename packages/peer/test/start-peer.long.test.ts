@@ -46,7 +46,7 @@ describe('startPeer()', () => {
       await peer.cluster.ready()
 
       await rm(directory, { recursive: true, maxRetries: 5 })
-      await expect(peer.failed).rejects.toThrow(/was deleted or replaced/u)
+      await expect(peer.failed).rejects.toThrow(/was deleted, moved or replaced/u)
       await expect(fetch(peer.api)).rejects.toThrow('fetch failed')
 
       await init(directory)

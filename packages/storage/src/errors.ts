@@ -21,3 +21,13 @@ export class StorageFailedError extends Error {
   override readonly name = 'StorageFailedError'
   readonly code = 'ERR_STORAGE_FAILED'
 }
+
+/** The folder of an open database was deleted or replaced. */
+export class DatabaseGoneError extends Error {
+  override readonly name = 'DatabaseGoneError'
+  readonly code = 'ERR_DATABASE_GONE'
+
+  constructor(path: string) {
+    super(`${path} was deleted or replaced while it was open`)
+  }
+}

@@ -6,7 +6,7 @@
  */
 import { CorruptError, DamagedStateError, DataLossError, isErrno, messageOf } from '@pinset/interface'
 
-import { StorageFailedError } from './errors.ts'
+import { DatabaseGoneError, StorageFailedError } from './errors.ts'
 
 type Failure = StorageFailedError | DataLossError | DamagedStateError
 type Part = 'log' | 'state'
@@ -20,9 +20,9 @@ export class FailStop {
     this.#location = location
   }
 
-  /** True if a write has failed, and no damage was found before. */
+  /** True if a write has failed, and the database may be opened again: it is neither damaged nor gone. */
   get hasFailedWrite(): boolean {
-    return this.#failure instanceof StorageFailedError
+    return this.#failure instanceof StorageFailedError && !(this.#failure.cause instanceof DatabaseGoneError)
   }
 
   /** Calls `listener` after the first failure, or at once if there was one. */
@@ -39,8 +39,7 @@ export class FailStop {
   /** A write failed. Returns the error to throw. */
   writeFailed(what: string, cause: unknown): Failure {
     const why = `cannot write ${what} in ${this.#location}: ${messageOf(cause)}`
-    const advice = isOutOfSpace(cause) ? 'there is room. Free some disk space' : 'its disk works again. Check the disk'
-    return this.fail(new StorageFailedError(`${why}; this peer is read-only until ${advice}`, { cause }))
+    return this.fail(new StorageFailedError(`${why}; this peer is read-only until ${describeRemedy(cause)}`, { cause }))
   }
 
   /** Returns the result of a read. If the read has found damage, nothing more is written. */
@@ -66,6 +65,12 @@ export class FailStop {
     }
     return this.#failure
   }
+}
+
+/** Completes "this peer is read-only until …". */
+function describeRemedy(cause: unknown): string {
+  if (cause instanceof DatabaseGoneError) return 'you restart it. First check that its directory has the right data'
+  return isOutOfSpace(cause) ? 'there is room. Free some disk space' : 'its disk works again. Check the disk'
 }
 
 /** Whether a write has failed because the disk is full. */

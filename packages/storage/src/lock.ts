@@ -11,7 +11,7 @@ const locks = new Set<DatabaseSync>()
 export interface DirectoryLock {
   /** This file has the id of the process. */
   readonly path: string
-  /** False if the directory was deleted or replaced, so that another process can lock its path. */
+  /** False if the directory or its lock file was deleted or replaced, so that another process can lock its path. */
   readonly isHeld: () => Promise<boolean>
   /** Further calls do nothing. */
   release(): Promise<void>

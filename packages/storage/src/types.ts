@@ -10,7 +10,10 @@ export interface Storage extends PeerDatabase {
   readonly setAside: string | null
   /** Why this start has replaced the state by an empty one; undefined if it has not. */
   readonly stateDamage: string | undefined
-  /** True if a write has failed. When the disk accepts writes again, close and open the storage. */
+  /**
+   * True if a write has failed, unless the database was deleted or replaced. When the disk accepts writes again, close
+   * and open the storage.
+   */
   readonly hasFailedWrite: boolean
   /** Slowly compare the data on disk with its checksums. Damage is reported to `onFailure`, not thrown. */
   check(options: CheckOptions): Promise<void>

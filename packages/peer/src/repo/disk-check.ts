@@ -30,7 +30,7 @@ export function waitForWritableDisk(
   return worker
 }
 
-/** Calls `report` when the locked directory was deleted or replaced. */
+/** Calls `report` when the locked directory or its lock file was deleted or replaced. */
 export function watchLock(
   lock: DirectoryLock,
   { report, logger }: { readonly report: () => void; readonly logger: Logger },

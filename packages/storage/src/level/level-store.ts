@@ -5,6 +5,7 @@ import type { ClassicLevel, Iterator, Snapshot } from 'classic-level'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 
+import { DatabaseGoneError } from '../errors.ts'
 import type {
   BatchOperation,
   CheckOptions,
@@ -283,13 +284,13 @@ export class LevelStore extends LevelReader implements KeyValueStore {
     this.#onSync(performance.now() - startMs)
   }
 
-  /** The system accepts writes to deleted files, but they end with this process. */
+  /** The system accepts writes to deleted files, but such writes are lost when the process ends. */
   async #checkPath(nowMs: number): Promise<void> {
     if (nowMs < this.#nextPathCheckMs) return
 
     this.#nextPathCheckMs = nowMs + PATH_CHECK_MS
     const isAtPath = await this.#isAtPath()
-    if (!isAtPath) throw new Error(`${this.path} was deleted or replaced while it was open`)
+    if (!isAtPath) throw new DatabaseGoneError(this.path)
   }
 
   /**

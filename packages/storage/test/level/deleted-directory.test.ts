@@ -8,9 +8,10 @@ import { LevelEnvironment } from '../../src/index.ts'
 import { entry, openFresh, persister, temporaryDirectory } from '../support/storages.ts'
 
 describe.skipIf(isWindows)('an open log', () => {
-  it.each(['deleted', 'replaced'])('confirms no write after its directory was %s', async (what) => {
+  it.each(['deleted', 'replaced'])('refuses writes 100 ms after its directory was %s', async (what) => {
     const [directory, copy] = [await temporaryDirectory(), await temporaryDirectory()]
-    const write = persister(await openFresh(new LevelEnvironment(directory)))
+    const storage = await openFresh(new LevelEnvironment(directory))
+    const write = persister(storage)
     await write({ entries: [entry(2, 1)] })
 
     await cp(join(directory, 'consensus'), copy, { recursive: true })
@@ -19,6 +20,7 @@ describe.skipIf(isWindows)('an open log', () => {
 
     const later = vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 100)
     onTestFinished(() => later.mockRestore())
-    await expect(write({ entries: [entry(3, 1)] })).rejects.toThrow('was deleted or replaced')
+    await expect(write({ entries: [entry(3, 1)] })).rejects.toThrow(/was deleted or replaced.*restart/u)
+    expect(storage.hasFailedWrite, 'so the peer does not open an older copy by itself').toBe(false)
   })
 })
