@@ -163,9 +163,9 @@ describe('state import on a real peer', { timeout: 120_000 }, () => {
     expect(jsonLines(ran)).toMatchObject([{ change: '+', name: 'notes' }])
   })
 
-  it('pins the wrapper and the folder of `pinset add --json -w`', async () => {
+  it('pins the wrapper and the folder of `pinset add -w`', async () => {
     const path = await peer.writeFiles({ 'wrapped/a': 'a' })
-    const list = await peer.must(['add', '--json', '-w', '--name', 'wrapper', join(path, 'wrapped')])
+    const list = await peer.must(['add', '-w', '--name', 'wrapper', join(path, 'wrapped')])
 
     const ran = await send(list, ['--dry-run', '--json', '--owner', 'bob'])
     expect([ran.code, jsonLines(ran).length], ran.stderr).toEqual([0, 2])
@@ -176,7 +176,8 @@ describe('state import on a real peer', { timeout: 120_000 }, () => {
       { name: 'folder/2020', cid: folder, size: 1 },
       { name: 'folder', cid: await cidText('other'), size: 1 },
     ]
-    const added = await peer.must(['add', '--json', join(await peer.writeFiles({ 'joined/a': 'a' }), 'joined')])
+    const path = join(await peer.writeFiles({ 'joined/a': 'a' }), 'joined')
+    const added = await peer.must(['add', '--json', '-w', '--name', 'joined', path])
     const list = [...lines.map((line) => JSON.stringify(line)), added.trim(), ''].join('\n')
     const ran = await send(list, ['--replace', '--yes'])
 

@@ -29,8 +29,6 @@ const PINSET_KEYS = [
   'unchecked_blocks',
 ]
 const CLUSTER_KEYS = new Set(['name', 'cid', 'bytes', 'size', 'allocations', ...PINSET_KEYS])
-/** The name of the folder that `add -w` puts around its arguments. */
-const WRAPPER = ''
 /** Limits the memory for the names in `OpenFolders`. */
 const MAX_OPEN_CHARACTERS = 1 << 20
 
@@ -109,13 +107,9 @@ class OpenFolders {
     if (this.#characters > MAX_OPEN_CHARACTERS) throw listError(`line ${line} is in one of too many folders`)
   }
 
-  /**
-   * @param isCertain - only `add` prints such a line. With `add -w`, only the line of the wrapper is certain, so it
-   *   also confirms the folders before it.
-   */
+  /** @param isCertain - only `add` prints such a line. */
   close(name: string, isCertain: boolean): void {
     const line = this.#firstLines.get(name)
-    if (isCertain && name === WRAPPER) this.#doubtful = undefined
     if (!isCertain && line !== undefined) this.#doubtful ??= [name, line]
 
     if (this.#firstLines.delete(name)) this.#characters -= name.length
@@ -128,7 +122,7 @@ class OpenFolders {
     const [name, line] = first
     throw new InvalidRequestError(
       `the files of ${JSON.stringify(name.slice(0, 80))} from line ${line} on were not pinned, because no later line shows that \`add\` has pinned this folder; ` +
-        'use the whole output of an `add` that pins, or keep only the CIDs and names to pin each file',
+        'use the whole output of `add` as text, or keep only the CIDs and names to pin each file',
     )
   }
 }
