@@ -326,12 +326,16 @@ describe('files such as .env', () => {
     await expect(add('visibility=public', { ...files, '.git/config': 'a' })).rejects.toThrow('may have secrets')
   })
 
-  it.each(['cluster.key', 'local.token', 'home/.pinset/a', 'pinset.backup', 'pinset-2026-12-23T03-00-00Z.backup'])(
-    'include %s, which Pinset writes',
-    async (path) => {
-      await expect(add('visibility=public', { [path]: 'a', other: 'b' })).rejects.toThrow('may have secrets')
-    },
-  )
+  it.each([
+    'cluster.key',
+    'local.token',
+    'outvoted-7.backup',
+    'home/.pinset/a',
+    'pinset.backup',
+    'pinset-2026-12-23T03-00-00Z.backup',
+  ])('include %s, which Pinset writes', async (path) => {
+    await expect(add('visibility=public', { [path]: 'a', other: 'b' })).rejects.toThrow('may have secrets')
+  })
 
   it('do not include examples and other hidden files', async () => {
     const files = { '.env.example': 'a', '.gitignore': 'b', '.well-known/security.txt': 'c' }

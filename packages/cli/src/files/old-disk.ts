@@ -53,7 +53,7 @@ async function openDirectory({ io, signal }: Context, directory: string): Promis
   return {
     title: directory,
     hasWholePinset: true,
-    advice: `run \`pinset state export --data ${quoted(directory)} old.backup\`, \`pinset state import --pins-only old.backup\`, and this command again`,
+    advice: `run \`pinset state export --data ${quoted(directory)} pinset-old.backup\`, \`pinset state import --pins-only pinset-old.backup\`, and this command again`,
     getBlock: async (cid) => (await blocks.get(cid)) ?? Buffer.of(),
     async listPins() {
       // A backup on the disk may lack the newest pins.
