@@ -259,6 +259,20 @@ describe('a peer that starts alone after a power cut', () => {
     expect(await stored(peer, cid)).toEqual(file)
   })
 
+  it('exports its newest pins if its log is damaged, as its advice says', async () => {
+    await using cluster = await SpawnedCluster.of(1)
+    const peer = cluster.peer(1)
+    const [cid] = await upload(peer, [randomBytes(1000)])
+    await peer.stop()
+    flipByte(peer)
+    await peer.start()
+    expect(await peer.must('cluster', 'status')).toContain('run "pinset state export FILE"')
+    await peer.stop()
+
+    await peer.must('state', 'export', join(peer.directory, 'pinset.backup'))
+    expect(await peer.must('state', 'export', '--pins-only')).toContain(cid)
+  })
+
   it('accepts no token and serves no site or link that its log may have ended', async () => {
     await using cluster = await SpawnedCluster.of(2)
     const peer = cluster.peer(1)

@@ -63,8 +63,9 @@ const ADVICE: { readonly [Code in DiagnosisCode]: (facts: Diagnosis<Code>) => st
   'log-damaged': () =>
     'If most voters have lost data, stop all peers, and run "pinset cluster recover" on the healthiest one',
   'only-copy-damaged': () =>
-    'Restore the newest file of the folder "backups" in a new data directory, with "pinset cluster restore FILE"; ' +
-    'then copy the content with "pinset state import-blocks"',
+    'Stop this peer, and run "pinset state export FILE"; if that fails, take the newest file of the folder "backups". ' +
+    'Restore it in a new data directory with "pinset cluster restore FILE", ' +
+    'and copy the content with "pinset state import-blocks"',
   'state-damaged': () =>
     'If the cluster has other peers, use one of them. Otherwise restore the newest file of the folder "backups" ' +
     'in a new data directory, with "pinset cluster restore FILE"',
