@@ -38,5 +38,8 @@ async function link(context: Context, what: string, { expireIn }: { readonly exp
   const shown = url.endsWith('/') ? `everything in the folder ${name}` : `the file ${name}`
   context.note(`Whoever has this link can see ${shown} until ${dateText(expireAtMs)} UTC, and nothing else.`)
   if (request?.keep) context.note(`It ends earlier if newer versions replace ${versionText(request)}.`)
-  noteReach(context, url, 'run `pinset config api.linkUrl https://HOST`, restart the peer, and make the link again')
+  noteReach(context, url, {
+    behindProxy: 'run `pinset config api.linkUrl https://HOST`, restart the peer, and make the link again',
+    inContainer: 'set PINSET_API_LINK_URL, and repeat this command',
+  })
 }

@@ -63,7 +63,10 @@ async function printAddress(context: Context, { isList, ipnsName }: PublicationS
         : `In a few seconds, visitors can open this:\n  ${gateway}/ipns/${ipnsName}/\n`,
     )
   }
-  noteReach(context, gateway, 'put its address into the line above')
+  noteReach(context, gateway, {
+    behindProxy: 'put its address into the line above',
+    inContainer: 'and put the address of its host into the line above',
+  })
 }
 
 /**

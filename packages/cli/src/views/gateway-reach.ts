@@ -6,16 +6,20 @@ import type { Context } from '../context.ts'
 import { withDataOption } from '../output/format.ts'
 
 const OPEN_GATEWAY = 'run `pinset config api.gateway 0.0.0.0:9098`, restart the peer, and repeat this command'
-/** The image sets the address of the gateway with a variable, so `pinset config` would have no effect. */
-const OPEN_CONTAINER = 'publish the port 9098 of the container, set PINSET_API_LINK_URL, and repeat this command'
+
+/** How to use another address than the printed one. */
+interface AddressAdvice {
+  readonly behindProxy: string
+  /** The image sets the address of the gateway with a variable, so `pinset config` would have no effect. */
+  readonly inContainer: string
+}
 
 /**
  * Prints nothing if the host of the URL may be reachable from the internet.
  *
  * @param url - undefined if no peer has a public gateway.
- * @param proxyAdvice - how to use the address of a proxy or a router instead.
  */
-export function noteReach(context: Context, url: string | undefined, proxyAdvice: string): void {
+export function noteReach(context: Context, url: string | undefined, advice: AddressAdvice): void {
   const note = (text: string): void => context.note(withDataOption(text, context.options.data))
   if (url === undefined) return note(`No peer has a public gateway, so ${OPEN_GATEWAY}.`)
 
@@ -24,7 +28,9 @@ export function noteReach(context: Context, url: string | undefined, proxyAdvice
 
   if (isInContainer(context.io.env)) {
     const where = reach === 'machine' ? 'on this machine' : 'in the local network'
-    return note(`This address works only ${where}. For other machines, ${OPEN_CONTAINER}.`)
+    return note(
+      `This address works only ${where}. For other machines, publish the port 9098 of the container, ${advice.inContainer}.`,
+    )
   }
 
   note(
@@ -32,5 +38,5 @@ export function noteReach(context: Context, url: string | undefined, proxyAdvice
       ? `This address works only on this machine. For other machines, ${OPEN_GATEWAY}.`
       : 'This address works only in the local network.',
   )
-  note(`If a proxy or a router forwards to the gateway, ${proxyAdvice}.`)
+  note(`If a proxy or a router forwards to the gateway, ${advice.behindProxy}.`)
 }
