@@ -114,7 +114,7 @@ describe('PinTracker', () => {
       const [first, last] = [pinOf('first'), pinOf('last')]
       await consensus.silently(() => consensus.put(first))
       const { revision } = consensus
-      const changes = Array.from({ length: 100_001 }, (_, n) => {
+      const changes = Array.from({ length: 16_385 }, (_, n) => {
         return { cid: CID.createV1(n, first.cid.multihash), record: undefined, revision, owners: [], actor: '' }
       })
       consensus.emit('record:apply', { revision, changes })

@@ -45,8 +45,11 @@ interface Missed {
   readonly isReplaced: boolean
 }
 
-/** With more changes that wait for the store, the cursor drops the next ones, and reads them again later. */
-const MAX_PENDING = 100_000
+/**
+ * With more changes that wait for the store, the cursor drops the next ones, and reads them again later. Each change
+ * costs several kB until its row is written.
+ */
+const MAX_PENDING = 16_384
 const REPORTED: CopyEvent = { kind: 'woken', reason: 'report' }
 
 export class Cursor {
