@@ -1,7 +1,7 @@
 /** Settings of V8's garbage collector. No other module of the program sets a flag of V8. */
 import { availableParallelism, loadavg } from 'node:os'
 import { PerformanceObserver } from 'node:perf_hooks'
-import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8'
+import { getHeapSpaceStatistics, getHeapStatistics, type HeapSpaceInfo, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
 const GROWTH_CHECK_MS = 500
@@ -45,25 +45,36 @@ export function tunePeerHeap(): void {
 function growWhileObjectsSurvive(): void {
   let oldBytes = Infinity
   let isGrowing = false
+  let nextCheck: NodeJS.Timeout | undefined
 
   // Only a garbage collection moves objects, so an idle process needs no check.
   const collections = new PerformanceObserver(() => {
-    collections.disconnect()
-    setTimeout(check, GROWTH_CHECK_MS).unref()
+    nextCheck ??= setTimeout(check, GROWTH_CHECK_MS).unref()
+
+    // Each collection may double the size, so a growing generation cannot wait for the next check.
+    if (isGrowing) allowGrowth(true)
+    else collections.disconnect()
   })
   collections.observe({ type: 'gc' })
 
   function check(): void {
-    const spaces = new Map(getHeapSpaceStatistics().map((space) => [space.space_name, space]))
     const before = oldBytes
-    oldBytes = spaces.get('old_space')?.space_used_size ?? 0
-    const youngBytes = spaces.get('new_space')?.space_size ?? Infinity
+    oldBytes = findSpace('old_space')?.space_used_size ?? 0
+    allowGrowth(oldBytes - before > MANY_SURVIVORS_BYTES)
 
-    const mayGrow = oldBytes - before > MANY_SURVIVORS_BYTES && youngBytes <= MAX_YOUNG_BYTES / 2
-    if (mayGrow !== isGrowing) setFlagsFromString(`--semi-space-growth-factor=${mayGrow ? 2 : 1}`)
-    isGrowing = mayGrow
+    nextCheck = undefined
     collections.observe({ type: 'gc' })
   }
+
+  function allowGrowth(isWanted: boolean): void {
+    const mayGrow = isWanted && (findSpace('new_space')?.space_size ?? Infinity) <= MAX_YOUNG_BYTES / 2
+    if (mayGrow !== isGrowing) setFlagsFromString(`--semi-space-growth-factor=${mayGrow ? 2 : 1}`)
+    isGrowing = mayGrow
+  }
+}
+
+function findSpace(name: string): HeapSpaceInfo | undefined {
+  return getHeapSpaceStatistics().find((space) => space.space_name === name)
 }
 
 /** Makes the process of the built-in IPFS node collect garbage less often, and shrink when it is idle. */
