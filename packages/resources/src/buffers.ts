@@ -95,9 +95,21 @@ export function joinSmall(pieces: Iterable<Uint8Array>): Uint8Array[] {
 export async function* freeAfterUse(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   for await (const chunk of chunks) {
     yield chunk
-    const { buffer, length } = chunk
-    if (length >= MIN_FREED_BYTES && length === buffer.byteLength) (buffer as ArrayBuffer).transfer(0)
+    freeWholeBuffer(chunk)
   }
+}
+
+/**
+ * Like `release`, but also frees a smaller buffer. Use it for bytes that wait in a queue: V8 moves them to its old
+ * generation, where 64 MB of them pile up before a collection. The caller must be their only owner.
+ */
+export function free(bytes: Uint8Array): void {
+  if (isOwned(bytes)) release(bytes)
+  else freeWholeBuffer(bytes)
+}
+
+function freeWholeBuffer({ buffer, length }: Uint8Array): void {
+  if (length >= MIN_FREED_BYTES && length === buffer.byteLength) (buffer as ArrayBuffer).transfer(0)
 }
 
 function currentPool(): { readonly free: ArrayBuffer[]; bytes: number } {

@@ -3,7 +3,7 @@
  *
  * @module `@pinset/resources`
  */
-export { allocate, freeAfterUse, joinSmall, LARGE_BYTES, release, share } from './buffers.ts'
+export { allocate, free, freeAfterUse, joinSmall, LARGE_BYTES, release, share } from './buffers.ts'
 export { FairQueue, type RateLimit } from './fair-queue.ts'
 export { renamePath, syncDirectory, syncFile, writeFileAtomic } from './files/durable-files.ts'
 export { isBusy, isLockedBy, isUnlocked, loadSqlite, LOCK_FILE, openLockFile } from './files/lock-file.ts'

@@ -1,4 +1,4 @@
-import { allocate, release } from '@pinset/resources'
+import { allocate, free } from '@pinset/resources'
 import { varint } from 'multiformats'
 
 /** More than the connection to a member and its node hold unwritten. */
@@ -128,7 +128,7 @@ export class SectionReader implements Disposable {
     while (this.#kept.length > 0 && this.#keptBytes > maxBytes) {
       for (const chunk of this.#kept.shift() ?? []) {
         this.#keptBytes -= chunk.length
-        release(chunk)
+        free(chunk)
       }
     }
   }

@@ -5,6 +5,7 @@
 import { type Block, carHeader, carSection, isBlockOf, readCar } from '@pinset/dag'
 import { MAX_CIDS_ASKED } from '@pinset/interface'
 import { sumBy } from '@pinset/model'
+import { free } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import { SectionReader } from './section-reader.ts'
@@ -34,6 +35,7 @@ export async function* skipStored(
 
     for (const block of batch) {
       if (!skipped.has(block)) yield Buffer.concat(carSection(block))
+      free(block.bytes)
     }
   }
 }
