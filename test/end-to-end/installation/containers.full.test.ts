@@ -145,7 +145,8 @@ describe.runIf(canRunContainers())('containers/', { timeout: 900_000 }, () => {
 
     it('restores a backup in a second container, and stops cleanly', async () => {
       await shell(`podman exec pinset pinset pin add --no-status --name kept ${cidOf('kept')}`)
-      expect(await type('Commands that need a stopped peer')).toContain('Start the container')
+      await type('Commands that need a stopped peer')
+      expect(await type('Commands that need a stopped peer', 1)).toContain('Start the container')
       expect(await until('the peer runs', () => shell('podman exec pinset pinset pin ls'), PATIENCE)).toContain('kept')
 
       expect(await shell('podman stop pinset >/dev/null && podman wait pinset')).toBe('0\n')
