@@ -327,6 +327,7 @@ describe('files such as .env', () => {
   })
 
   it.each([
+    'identity.json',
     'cluster.key',
     'local.token',
     'outvoted-7.backup',

@@ -11,7 +11,7 @@ import { basename } from 'node:path'
 /** People do not see these files in their folders, and they often have secrets. */
 const HIDDEN_NAME = /^\.(?:git|ssh|npmrc|htpasswd|env|env\.(?!(?:example|sample|template)$).+)$/iu
 /** A data directory of Pinset, its keys and its backups. */
-const PINSET_NAME = /^(?:\.pinset|cluster\.key|local\.token|(?:pinset(?:-.+)?|outvoted-\d+)\.backup)$/iu
+const PINSET_NAME = /^(?:\.pinset|identity\.json|cluster\.key|local\.token|(?:pinset(?:-.+)?|outvoted-\d+)\.backup)$/iu
 /** Everything inside these folders counts as secret too. */
 const SECRET_FOLDER = /^\.(?:git|ssh|pinset)$/iu
 
