@@ -1,8 +1,8 @@
 /**
  * Waits until a pin has reached the peers.
  *
- * It polls one peer: at least every 100 ms at first, and less often in a long wait. If an attempt on a peer fails, it
- * shows the error and waits on, because that peer tries again.
+ * It polls one peer: often at first, and less often in a long wait or for many shards. If an attempt on a peer fails,
+ * it shows the error and waits on, because that peer tries again.
  */
 import { type AddedRoot, ApiUnreachableError } from '@pinset/client'
 import { type GlobalPinInfo, NO_ERROR, NotFoundError, type PeerInfo, type Pin, UNNAMED } from '@pinset/interface'
@@ -76,6 +76,8 @@ const FIRST_PEER_TIMEOUT_MS = 200
 /** How long the peers get to reconnect or to try again, before `add` reports their problems. */
 const GRACE_MS = 5000
 const SLOWEST_POLL_MS = 2000
+/** Each poll asks all peers about all shards. */
+const PAUSE_PER_SHARD_MS = 10
 const POLL_BACKOFF = { firstMs: 250, maxMs: SLOWEST_POLL_MS, factor: 1.5 }
 /** Peers try failed pins again. But without any progress for this time, a person has to help. */
 export const MOST_IDLE_MS = 5 * 60_000
@@ -154,7 +156,7 @@ export async function waitForStatus(
         report(progressLine(context.progress.isShown ? cut(label, MAX_LABEL_COLUMNS) : label, info, progress))
         if (polls >= REPORTED_POLLS) nextLineMs = waitedMs + SLOWEST_POLL_MS
       }
-      await sleep(pauseAfter(waitedMs), undefined, { signal })
+      await sleep(pauseAfter(waitedMs, info), undefined, { signal })
     }
   } catch (error) {
     const rest = whatStays(context, label, options)
@@ -240,9 +242,10 @@ function fullPeerCheck(context: Context, label: string): PollCheck {
   }
 }
 
-/** From 10 to 100 ms in the first 5 seconds. Then the pause is a fiftieth of the wait. */
-function pauseAfter(waitedMs: number): number {
-  return Math.min(SLOWEST_POLL_MS, Math.max(Math.min(100, 10 + waitedMs / 2), waitedMs / 50))
+/** From 10 to 100 ms in the first 5 seconds. Then the pause is a fiftieth of the wait. Shards make it longer. */
+function pauseAfter(waitedMs: number, { shards }: GlobalPinInfo): number {
+  const usualMs = Math.max(Math.min(100, 10 + waitedMs / 2), waitedMs / 50)
+  return Math.min(SLOWEST_POLL_MS, Math.max(usualMs, PAUSE_PER_SHARD_MS * (shards?.total ?? 0)))
 }
 
 /**
