@@ -63,6 +63,8 @@ function growWhileObjectsSurvive(): void {
     allowGrowth(oldBytes - before > MANY_SURVIVORS_BYTES)
 
     nextCheck = undefined
+    // Node.js counts each `observe`, also for a connected observer.
+    collections.disconnect()
     collections.observe({ type: 'gc' })
   }
 
