@@ -1,5 +1,5 @@
 import * as dagPb from '@ipld/dag-pb'
-import { allocate, LARGE_BYTES, release } from '@pinset/resources'
+import { allocate, free, LARGE_BYTES, release } from '@pinset/resources'
 import { randomBytes } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
 
@@ -47,6 +47,20 @@ describe('release', () => {
     const bytes = Buffer.alloc(LARGE_BYTES)
     release(bytes)
     expect(bytes.length).toBe(LARGE_BYTES)
+  })
+})
+
+describe('free', () => {
+  it('empties a buffer of any origin', () => {
+    const buffers = [allocate(LARGE_BYTES + 1), allocate(LARGE_BYTES / 2), new Uint8Array(LARGE_BYTES / 2)]
+    for (const bytes of buffers) free(bytes)
+    expect(buffers.map(({ length }) => length)).toEqual([0, 0, 0])
+  })
+
+  it('leaves a part of a larger buffer alone', () => {
+    const whole = Buffer.alloc(LARGE_BYTES)
+    free(whole.subarray(1))
+    expect(whole.length).toBe(LARGE_BYTES)
   })
 })
 
