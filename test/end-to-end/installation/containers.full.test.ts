@@ -20,6 +20,8 @@ const HOST_ADVICE = /pinset (?:up|down)\b|systemd|systemctl|file:\/\//u
 const SECRET_FILES = [
   '.pinset/peer-1/identity.json',
   'packages/cli/.pinset/identity.json',
+  'packages/cli/.env',
+  'scripts/pinset.backup',
   'my-peer/cluster.key',
   'containers/.env',
   'invitation',
@@ -143,9 +145,16 @@ describe.runIf(canRunContainers())('containers/', { timeout: 900_000 }, () => {
       await expect(shell('podman exec pinset pinset add --public /data/cluster.key')).rejects.toThrow('secrets')
     })
 
-    it('restores a backup in a second container, and stops cleanly', async () => {
+    it('restores a backup after the loss of its volume, and stops cleanly', async () => {
       await shell(`podman exec pinset pinset pin add --no-status --name kept ${cidOf('kept')}`)
       await type('Commands that need a stopped peer')
+
+      await shell('podman stop pinset && podman rm pinset && podman volume rm pinset')
+      await type('One peer')
+      expect(await until('the peer runs', () => shell('podman exec pinset pinset pin ls'), PATIENCE)).not.toContain(
+        'kept',
+      )
+
       expect(await type('Commands that need a stopped peer', 1)).toContain('Start the container')
       expect(await until('the peer runs', () => shell('podman exec pinset pinset pin ls'), PATIENCE)).toContain('kept')
 
