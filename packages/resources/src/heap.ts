@@ -63,7 +63,7 @@ function growWhileObjectsSurvive(): void {
     allowGrowth(oldBytes - before > MANY_SURVIVORS_BYTES)
 
     nextCheck = undefined
-    // Node.js counts each `observe`, also for a connected observer.
+    // Without this, Node.js would count the observer twice, and report collections after the next `disconnect` too.
     collections.disconnect()
     collections.observe({ type: 'gc' })
   }

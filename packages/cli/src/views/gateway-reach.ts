@@ -10,7 +10,10 @@ const OPEN_GATEWAY = 'run `pinset config api.gateway 0.0.0.0:9098`, restart the 
 /** How to use another address than the printed one. */
 interface AddressAdvice {
   readonly behindProxy: string
-  /** The image sets the address of the gateway with a variable, so `pinset config` would have no effect. */
+  /**
+   * Completes "publish the port 9098 of the container, …". The image sets the address of the gateway with a variable,
+   * so `pinset config` would have no effect.
+   */
   readonly inContainer: string
 }
 

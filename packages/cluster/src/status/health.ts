@@ -40,8 +40,10 @@ export class Health {
 
     this.#observeStatus(consensus.status())
     return [
-      consensus.events.on('status:change', (status) => this.#observeStatus(status)),
-      consensus.events.on('status:change', observeProblems),
+      consensus.events.on('status:change', (status) => {
+        this.#observeStatus(status)
+        observeProblems()
+      }),
       ipfsConnections.onAlert((alert) => this.#alerts.add(alert)),
       reports.onReport(observeProblems),
       watch.onCheck(observeProblems),

@@ -32,7 +32,10 @@ const BEYOND_ALL_KEYS = Uint8Array.of(0xff, 0xff)
 /** A read of so few keys takes less time than passing it to another thread. */
 const MAX_KEYS_AT_ONCE = 8
 
-/** A deletion is noticed this much later at most. That is no worse than a deletion just after a write. */
+/**
+ * Writes may still be confirmed for this long after the database was deleted. A check at each write would not save
+ * them, because a deletion just after a write loses that write too.
+ */
 const PATH_CHECK_MS = 100
 
 async function attempt<Value>(read: () => Value | Promise<Value>): Promise<Value> {
