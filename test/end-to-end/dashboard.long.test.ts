@@ -109,6 +109,24 @@ describe.skipIf(!hasBrowser)(`the web page${!hasBrowser ? ' (skipped: chromium i
     })
   })
 
+  it('stores no empty file in the place of a file that the browser cannot read', async () => {
+    const mail = cluster.directoryOf('mail')
+    mkdirSync(mail)
+    for (const name of ['empty.txt', 'growing.txt']) writeFileSync(join(mail, name), '')
+    const fillOneFile = async (route: Route): Promise<void> => {
+      writeFileSync(join(mail, 'growing.txt'), 'text')
+      await route.continue()
+    }
+    // The page looks up the name after it has measured the files, and before it sends them.
+    await page.route(({ searchParams }) => searchParams.get('name') === 'mail', fillOneFile, { times: 1 })
+    await page.getByLabel('Folder to add').setInputFiles(mail)
+
+    await page.getByText('Cannot read mail/growing.txt. Everything else is in a partial version of “mail”').waitFor()
+    const { stdout } = await peer.cli('ls', 'mail')
+    expect(stdout).toContain('empty.txt')
+    expect(stdout).not.toContain('growing.txt')
+  })
+
   it('opens a file in a new tab, where it cannot use the page', async () => {
     const opened = page.context().waitForEvent('page')
     await row('cat.txt').getByRole('link').click()

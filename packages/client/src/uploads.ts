@@ -12,6 +12,8 @@ export interface Upload {
   /** The header `Content-Type`. */
   readonly type: string
   readonly body: string | Blob | ReadableStream<Uint8Array>
+  /** The files of the body that have the size 0. */
+  readonly emptyFiles?: readonly Blob[]
   /** The error of the source, if any. `fetch` hides this error behind its own. */
   failure?: unknown
 }
@@ -45,8 +47,18 @@ export function carUpload(car: Blob | Iterable<Uint8Array> | AsyncIterable<Uint8
 /**
  * Chromium sends a stream only over HTTP/2, and other browsers never. So a browser first reads the stream into a
  * `Blob`, which it may keep on disk.
+ *
+ * @throws {DOMException} when a file of the size 0 cannot be read.
  */
-export async function prepareBody({ body }: Upload, signal: AbortSignal | undefined): Promise<Upload['body']> {
+export async function prepareBody(upload: Upload, signal: AbortSignal | undefined): Promise<Upload['body']> {
+  const { body, emptyFiles = [] } = upload
+
+  // Chromium may give the size 0 to a file that it cannot open. Then it sends this file as empty, without an error.
+  for (const file of emptyFiles) {
+    signal?.throwIfAborted()
+    await file.arrayBuffer()
+  }
+
   const isBrowser = 'document' in globalThis || 'importScripts' in globalThis
   if (!isBrowser || !(body instanceof ReadableStream)) return body
 
@@ -68,8 +80,10 @@ export async function prepareBody({ body }: Upload, signal: AbortSignal | undefi
 export function multipartUpload(entries: AddSource): Upload {
   const boundary = `pinset-${crypto.getRandomValues(new Uint32Array(4)).join('-')}`
   const type = `multipart/form-data; boundary=${boundary}`
-  if (isWhole(entries)) return { type, body: blobOf(entries, boundary) }
-  return streamUpload(type, encodeUpload(entriesFromSource(entries), boundary))
+  if (!isWhole(entries)) return streamUpload(type, encodeUpload(entriesFromSource(entries), boundary))
+
+  const emptyFiles = entries.flatMap(({ content }) => (content instanceof Blob && content.size === 0 ? [content] : []))
+  return { type, body: blobOf(entries, boundary), emptyFiles }
 }
 
 type Whole = string | Uint8Array<ArrayBuffer> | Blob

@@ -173,7 +173,8 @@ async function unreadableOf(files: readonly ChosenFile[]): Promise<readonly Chos
     if (!(each.file instanceof File)) continue
 
     try {
-      await each.file.slice(0, 1).arrayBuffer()
+      // A slice of an empty file can always be read.
+      await (each.file.size === 0 ? each.file : each.file.slice(0, 1)).arrayBuffer()
     } catch {
       found.push(each)
     }
