@@ -224,7 +224,7 @@ describe('a backup', { timeout: 60_000 }, () => {
     await copyFile(file, inside)
     expect((await pinset(old.directory, ['cluster', 'restore', '--force', file])).stderr).toContain('contains a peer')
     expect((await pinset(directory, ['cluster', 'restore', inside])).stderr).toContain('contains a peer')
-    expect((await pinset(directory, ['cluster', 'restore', '--force', inside])).stdout).toContain('replaced-')
+    expect((await pinset(directory, ['cluster', 'restore', '--force', inside])).stdout).toMatch(/DIR is .*replaced-/u)
     expect(await readFile(join(directory, 'config.json'), 'utf8')).toContain('attic')
     expect((await pinset(directory, ['state', 'export', '--pins-only'])).stderr).toContain('wrote 6 pins')
   })

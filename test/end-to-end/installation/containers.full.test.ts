@@ -95,6 +95,12 @@ async function expectFile(container: string, name: string, checksum: string): Pr
   expect(hash('sha256', await until(`${container} reads ${name}`, read, PATIENCE))).toBe(checksum)
 }
 
+/** The commands that copy a volume to the new volume `olddisk`. */
+function saveVolume(volume: string): string {
+  const folderOf = (name: string): string => `$(podman volume inspect --format '{{.Mountpoint}}' ${name})`
+  return `podman volume create olddisk && cp -a "${folderOf(volume)}/." "${folderOf('olddisk')}"`
+}
+
 /** Waits until each pin has all its copies, with the right hashes. */
 async function waitForCopies(container: string): Promise<void> {
   await until('all copies are sound', () => shell(`podman exec ${container} pinset verify --content`), PATIENCE)
@@ -145,21 +151,27 @@ describe.runIf(canRunContainers())('containers/', { timeout: 900_000 }, () => {
       await expect(shell('podman exec pinset pinset add --public /data/cluster.key')).rejects.toThrow('secrets')
     })
 
-    it('restores a backup after the loss of its volume, and stops cleanly', async () => {
-      await shell(`podman exec pinset pinset pin add --no-status --name kept ${cidOf('kept')}`)
+    it('restores a backup and a saved volume after the loss of the container, and stops cleanly', async () => {
+      const checksum = await addFile('pinset', 'kept')
+      const token = (await shell('podman exec pinset pinset users add restorer --scope admin')).trim()
       await type('Commands that need a stopped peer')
+      await shell(`
+        podman stop pinset && podman rm pinset
+        ${saveVolume('pinset')}
+        podman volume rm pinset`)
 
-      await shell('podman stop pinset && podman rm pinset && podman volume rm pinset')
+      const listPins = (): Promise<string> =>
+        until('the peer runs', () => shell('podman exec pinset pinset pin ls'), PATIENCE)
       await type('One peer')
-      expect(await until('the peer runs', () => shell('podman exec pinset pinset pin ls'), PATIENCE)).not.toContain(
-        'kept',
-      )
-
+      expect(await listPins()).not.toContain('kept')
       expect(await type('Commands that need a stopped peer', 1)).toContain('Start the container')
-      expect(await until('the peer runs', () => shell('podman exec pinset pinset pin ls'), PATIENCE)).toContain('kept')
+      expect(await listPins()).toContain('kept')
+
+      await type('Commands that need a stopped peer', 2, (text) => `export PINSET_TOKEN=${token}\n${text}`)
+      await expectFile('pinset', 'kept', checksum)
 
       expect(await shell('podman stop pinset >/dev/null && podman wait pinset')).toBe('0\n')
-      await shell('podman rm pinset')
+      await shell('podman rm pinset && podman volume rm olddisk')
     })
   })
 
@@ -276,8 +288,7 @@ describe.runIf(canRunContainers())('containers/', { timeout: 900_000 }, () => {
       await type('Back up and restore')
       await shell(`
         docker compose down
-        podman volume create olddisk
-        cp -a "$(podman volume inspect --format '{{.Mountpoint}}' pinset_bob)/." "$(podman volume inspect --format '{{.Mountpoint}}' olddisk)"
+        ${saveVolume('pinset_bob')}
         docker compose down --volumes`)
 
       expect(await type('Back up and restore', 1)).toContain('pinset cluster new-secret')

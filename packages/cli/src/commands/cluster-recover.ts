@@ -54,7 +54,7 @@ async function recover(context: Context, { yes = false }): Promise<void> {
   }
   lines.push(
     'The cluster is on hold: it signs nothing, and serves nothing to outsiders or followers.',
-    'A Kubo gives its blocks to everybody, also during the hold.',
+    'If you use a Kubo, it gives its blocks to everybody, also during the hold.',
     `Check that it has your last deny rules and private pins. Then end the hold: \`pinset cluster resume${data}\``,
   )
 

@@ -47,24 +47,25 @@ async function restore(context: Context, path: string, { force = false, dryRun =
   const { peerId, movedAside } = await initPeer({ directory, env: io.env, mode, force }).catch(explainDamage)
 
   const aside = movedAside === null ? '' : `The files that were there are now in ${movedAside}.\n`
-  const nextSteps = withDataOption(nextStepsText(io.env), options.data)
+  const nextSteps = withDataOption(nextStepsText(io.env, movedAside), options.data)
   const text = `Restored the cluster in ${directory}.\n${aside}${nextSteps}`
   await context.print({ peerId, directory, movedAside }, text)
 }
 
-function nextStepsText(env: Environment): string {
+function nextStepsText(env: Environment, movedAside: string | null): string {
   const isContainer = isInContainer(env)
   const openGateway = isContainer ? 'publish the port 9098' : '`pinset config api.gateway 0.0.0.0:9098`'
   const addMachines = hasPeerList(env)
     ? 'Run `pinset cluster new-secret` here. Then start the other listed machines without data; with data, they stay a separate cluster'
     : 'Add other machines: run `pinset invite` here'
+  const ownContent = movedAside === null ? '' : `\n   If this machine had the content, DIR is ${movedAside}`
 
   return `The cluster is on hold: it signs nothing, and serves nothing to outsiders or followers. Next:
 1. The backup has no settings of machines. Check the name, addresses and Kubo: \`pinset config\`
    If other machines must reach your sites and links: ${openGateway}
-   A Kubo gives its blocks to everybody, also during the hold.
+   If you use a Kubo, it gives its blocks to everybody, also during the hold.
 2. ${isContainer ? 'Start the container of the peer.' : 'Start the peer: `pinset up`'}
-3. Copy the content from an old disk: \`pinset state import-blocks DIR\`
+3. Copy the content from an old disk: \`pinset state import-blocks DIR\`${ownContent}
    If it does not fit on this machine, do step 6 first.
 4. Repeat what you have revoked, removed, denied or made private since the backup, and each higher --keep.
    Old tokens work again at once, and old content is served again after the hold.
