@@ -273,7 +273,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     const signal = AbortSignal.any([failed.signal, ...(options.signal ? [options.signal] : [])])
     const report = this.#sumProgress(pins, { ...options, signal })
 
-    return await pLimit(PARALLEL_FETCHES).map(pins, async (pin, at) => {
+    const fetched = await pLimit(PARALLEL_FETCHES).map(pins, async (pin, at) => {
       try {
         const onProgress = (progress: PinProgress): void => report(at, progress)
         return await this.#fetchOne(pin, { ...options, onProgress }, signal)
@@ -284,6 +284,9 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
         return isTyped ? err : new IpfsError(messageOf(err), { cause: err })
       }
     })
+
+    await this.#parts.verified.flush()
+    return fetched
   }
 
   // ---- content ----

@@ -132,6 +132,7 @@ export class KuboCopies {
         throw err
       }
     })
+    await this.#components.verified.flush()
     return pins.map((pin) => copies.get(pin))
   }
 
@@ -238,6 +239,7 @@ export class KuboCopies {
     if (!covers(present, pin.mode)) return { blocks: 0, repaired: 0, lost: [], copy: { state: 'missing' } }
 
     const { copy, ...verification } = await this.#verify(pin, options)
+    await this.#components.verified.flush()
     return { ...verification, copy: toCopy(copy) }
   }
 
@@ -315,7 +317,7 @@ export class KuboCopies {
     if (copy === undefined) return undefined
 
     if (!isPinned) await this.#pins.pin({ cid, mode, name }, { signal })
-    await this.#remember(pin, copy)
+    this.#remember(pin, copy)
     return copy
   }
 
@@ -362,13 +364,13 @@ export class KuboCopies {
     if (options.bases?.length) return this.#damaged.has(cid.toString()) ? { ...result, copy: undefined } : result
 
     if (this.#damaged.delete(cid.toString()) && this.#damaged.size === 0) this.#reported.clear()
-    await this.#remember({ cid, mode }, result.copy)
+    this.#remember({ cid, mode }, result.copy)
     return result
   }
 
-  async #remember({ cid, mode }: Omit<WantedPin, 'name'>, copy: CompleteCopy): Promise<void> {
+  #remember({ cid, mode }: Omit<WantedPin, 'name'>, copy: CompleteCopy): void {
     this.#offerCanary(cid, copy.bytes)
-    if (!this.#damaged.has(cid.toString())) await this.#components.verified.set(cid, { mode, copy })
+    if (!this.#damaged.has(cid.toString())) this.#components.verified.set(cid, { mode, copy })
   }
 
   /** Wait for `VerifiedCopies.settled` before the tracker hears of it. Otherwise a crash could end the repair. */

@@ -1,11 +1,12 @@
 /**
  * The pins of a Kubo whose blocks this peer has hashed. With this list, a restart does not read all content again.
  *
- * A lost entry only costs another check, so new entries are not synced. But an old entry could hide damage, so each
- * removal is synced, and a list that has failed to remove an entry is not used until the next start. After
- * that start, the tracker's `PinToCheck.isDamaged` removes the entry.
+ * A lost entry only costs another check, so new entries are written in batches, without a sync. But an old entry could
+ * hide damage, so each removal is synced, and a list that has failed to remove an entry is not used until the next
+ * start. After that start, the tracker's `PinToCheck.isDamaged` removes the entry.
  */
 import type { CompleteCopy, Logger, PinMode } from '@pinset/interface'
+import { cidKey } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
@@ -26,6 +27,8 @@ export class VerifiedCopies {
   readonly #list: StoredList
   readonly #logger: Logger
   readonly #inOrder = pLimit(1)
+  /** The entries for the next `flush`, by `cidKey`. */
+  readonly #unwritten = new Map<string, { readonly key: Uint8Array; readonly value: Uint8Array }>()
   #isTrusted = true
   #hasWarned = false
 
@@ -36,13 +39,18 @@ export class VerifiedCopies {
 
   async close(): Promise<void> {
     this.#hasWarned = true
+    await this.flush()
     await this.#run(() => this.#list.close())
   }
 
   async get(cids: readonly CID[]): Promise<readonly (VerifiedCopy | undefined)[]> {
+    const unwritten = cids.map((cid) => this.#unwritten.get(cidKey(cid))?.value)
     const values = await this.#run(async () => {
-      const store = this.#isTrusted ? await this.#list.open({ create: false }) : undefined
-      return await store?.getMany(cids.map(({ bytes }) => bytes))
+      if (!this.#isTrusted) return []
+
+      const store = await this.#list.open({ create: false })
+      const written = await store?.getMany(cids.map(({ bytes }) => bytes))
+      return unwritten.map((value, at) => value ?? written?.[at])
     })
 
     return cids.map((_, at) => {
@@ -52,13 +60,23 @@ export class VerifiedCopies {
     })
   }
 
-  async set(cid: CID, { mode, copy }: VerifiedCopy): Promise<void> {
+  /** The entry counts at once, but survives a crash only after `flush`. */
+  set(cid: CID, { mode, copy }: VerifiedCopy): void {
     if (this.nodeId === undefined) return
 
     const value = Buffer.from(`${this.nodeId} ${mode} ${copy.bytes} ${copy.checkedMs}`)
+    this.#unwritten.set(cidKey(cid), { key: cid.bytes, value })
+  }
+
+  /** Writes the new entries. */
+  async flush(): Promise<void> {
+    const puts = Array.from(this.#unwritten.values(), (entry) => ({ kind: 'put' as const, ...entry }))
+    this.#unwritten.clear()
+    if (puts.length === 0) return
+
     await this.#run(async () => {
       const store = await this.#list.open({ create: true })
-      await store?.batch([{ kind: 'put', key: cid.bytes, value }], { sync: false })
+      await store?.batch(puts, { sync: false })
     })
   }
 
@@ -70,6 +88,7 @@ export class VerifiedCopies {
   async forget(cids: readonly CID[]): Promise<void> {
     if (cids.length === 0) return
 
+    for (const cid of cids) this.#unwritten.delete(cidKey(cid))
     await this.#run(async () => {
       try {
         const store = await this.#list.open({ create: false })
