@@ -48,7 +48,7 @@ export function carUpload(car: Blob | Iterable<Uint8Array> | AsyncIterable<Uint8
  * Chromium sends a stream only over HTTP/2, and other browsers never. So a browser first reads the stream into a
  * `Blob`, which it may keep on disk.
  *
- * @throws {DOMException} when a file of the size 0 cannot be read.
+ * @throws {Error} when a file of the size 0 cannot be read, or is not empty.
  */
 export async function prepareBody(upload: Upload, signal: AbortSignal | undefined): Promise<Upload['body']> {
   const { body, emptyFiles = [] } = upload
@@ -56,7 +56,8 @@ export async function prepareBody(upload: Upload, signal: AbortSignal | undefine
   // Chromium may give the size 0 to a file that it cannot open. Then it sends this file as empty, without an error.
   for (const file of emptyFiles) {
     signal?.throwIfAborted()
-    await file.arrayBuffer()
+    const { byteLength } = await file.arrayBuffer()
+    if (byteLength > 0) throw new Error('the browser could not read a file for a moment; add it again')
   }
 
   const isBrowser = 'document' in globalThis || 'importScripts' in globalThis

@@ -109,6 +109,13 @@ describe('adding and reading content', () => {
     expect(added[0]?.cid).toEqual(added[1]?.cid)
   })
 
+  // Chromium 156 gives the size 0 to a file that is absent. A body that is built then stays without the file's bytes.
+  it('add() refuses a file that was absent for a moment, instead of sending it as empty', async () => {
+    const file = Object.assign(new Blob([]), { arrayBuffer: () => new Blob(['back']).arrayBuffer() })
+
+    await expect(all(client.add([{ path: 'a', content: file }]))).rejects.toThrow('add it again')
+  })
+
   it('add() of many small files does not need the response to be read before the upload ends', async () => {
     const files = async function* (): AsyncGenerator<AddEntry> {
       for (let index = 0; index < 5000; index += 1) {

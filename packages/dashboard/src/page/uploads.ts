@@ -173,7 +173,7 @@ async function unreadableOf(files: readonly ChosenFile[]): Promise<readonly Chos
     if (!(each.file instanceof File)) continue
 
     try {
-      // A slice of an empty file can always be read.
+      // Read a file of the size 0 whole: reading a slice of it succeeds even if the file is unreadable.
       await (each.file.size === 0 ? each.file : each.file.slice(0, 1)).arrayBuffer()
     } catch {
       found.push(each)
