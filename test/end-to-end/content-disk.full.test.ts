@@ -54,7 +54,45 @@ it('a peer does not fill its emptied content folder again until a person accepts
   await until('the peer takes files', async () => stores(folder, await add(peer, 'accepted')))
 })
 
-describe.skipIf(!canMountLoopDisks('content disks'))('the content disk of a peer (N=3)', () => {
+const canMount = canMountLoopDisks('content disks')
+
+describe('a restore with --force names the folder with the old content', () => {
+  async function expectImportAfterRestore(peer: SpawnedPeer, backup: string): Promise<void> {
+    const file = await add(peer, 'kept')
+    await peer.must('state', 'export', backup)
+    await peer.stop()
+
+    const advice = await peer.must('cluster', 'restore', '--force', backup)
+    const [, oldContent = ''] = /content of the replaced peer is in (.+)/u.exec(advice) ?? []
+    await peer.start()
+    const imported = await peer.cli('state', 'import-blocks', oldContent)
+
+    expect(imported).toMatchObject({ code: 0 })
+    await becomes(peer, file, 'pinned')
+  }
+
+  it('if it was in the data directory', async () => {
+    await using cluster = await SpawnedCluster.of(1)
+    await expectImportAfterRestore(cluster.peer(1), cluster.directoryOf('backup'))
+  })
+
+  it.skipIf(!canMount)('if it has its own disk', async () => {
+    using disks = new LoopDisks()
+    await using cluster = new (class extends SpawnedCluster {
+      protected override createPeer(name: string): SpawnedPeer {
+        return new SpawnedPeer(name, this.directoryOf(name), disks.host)
+      }
+    })()
+    const peer = await cluster.add()
+    await peer.stop()
+    await disks.create(join(peer.directory, 'ipfs'))
+    await peer.start()
+
+    await expectImportAfterRestore(peer, cluster.directoryOf('backup'))
+  })
+})
+
+describe.skipIf(!canMount)('the content disk of a peer (N=3)', () => {
   const stack = new AsyncDisposableStack()
   let disks: LoopDisks
   let cluster: SpawnedCluster

@@ -10,6 +10,7 @@ import type { Context } from '../context.ts'
 import { explainDamage } from '../files/backup-pins.ts'
 import { ListFile } from '../files/list-file.ts'
 import { withDataOption } from '../output/format.ts'
+import { findOldContent } from './init.ts'
 
 export const RESTORE: Command = {
   summary: 'Make a new cluster from a backup',
@@ -47,18 +48,19 @@ async function restore(context: Context, path: string, { force = false, dryRun =
   const { peerId, movedAside } = await initPeer({ directory, env: io.env, mode, force }).catch(explainDamage)
 
   const aside = movedAside === null ? '' : `The files that were there are now in ${movedAside}.\n`
-  const nextSteps = withDataOption(nextStepsText(io.env, movedAside), options.data)
+  const oldContent = movedAside === null ? null : await findOldContent(directory, movedAside)
+  const nextSteps = withDataOption(nextStepsText(io.env, oldContent), options.data)
   const text = `Restored the cluster in ${directory}.\n${aside}${nextSteps}`
   await context.print({ peerId, directory, movedAside }, text)
 }
 
-function nextStepsText(env: Environment, movedAside: string | null): string {
+function nextStepsText(env: Environment, oldContent: string | null): string {
   const isContainer = isInContainer(env)
   const openGateway = isContainer ? 'publish the port 9098' : '`pinset config api.gateway 0.0.0.0:9098`'
   const addMachines = hasPeerList(env)
     ? 'Run `pinset cluster new-secret` here. Then start the other listed machines without data; with data, they stay a separate cluster'
     : 'Add other machines: run `pinset invite` here'
-  const ownContent = movedAside === null ? '' : `\n   If this machine had the content, DIR is ${movedAside}`
+  const ownContent = oldContent === null ? '' : `\n   The content of the replaced peer is in ${oldContent}`
 
   return `The cluster is on hold: it signs nothing, and serves nothing to outsiders or followers. Next:
 1. The backup has no settings of machines. Check the name, addresses and Kubo: \`pinset config\`

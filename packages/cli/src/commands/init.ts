@@ -1,12 +1,12 @@
 /** `pinset init`. */
 import type { InitializedPeer, InitMode } from '@pinset/peer'
-import { existsSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { aborted } from 'node:util'
 
 import { CommandError } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
 import { isInContainer } from '../connection/container.ts'
+import { findStore } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import type { Io } from '../io.ts'
 import { listenAddresses } from '../options/arguments.ts'
@@ -70,10 +70,9 @@ export async function createPeer(
 
   const { movedAside, replacedPeerId } = made
   if (movedAside !== null) {
-    // If `ipfs` is a volume of its own, its old files stay on that volume.
-    const inIpfs = join(directory, 'ipfs', basename(movedAside))
+    const oldContent = await findOldContent(directory, movedAside)
     context.note(`The files that were there are now in ${movedAside}.`)
-    if (existsSync(inIpfs)) context.note(`The old content is in ${inIpfs}.`)
+    if (oldContent !== null) context.note(`The content of the replaced peer is in ${oldContent}.`)
     if (made.keepsContent) context.note('The content has stayed in place, so it is not copied again.')
     if (replacedPeerId !== null) {
       context.note(`The old peer ${replacedPeerId} may still be a member; see \`pinset peers --help\`.`)
@@ -82,6 +81,14 @@ export async function createPeer(
 
   if (made.ipfsHint !== null) context.note(withDataOption(made.ipfsHint, options.data))
   return made
+}
+
+/** Returns the folder with the blocks that `--force` has moved aside, or null if it has moved none. */
+export async function findOldContent(directory: string, movedAside: string): Promise<string | null> {
+  // If `ipfs` is a volume of its own, its old files stay on that volume.
+  const onVolume = join(directory, 'ipfs', basename(movedAside))
+  const store = (await findStore(movedAside)) ?? (await findStore(onVolume))
+  return store?.directory ?? null
 }
 
 async function initMode({ join, wait = false, secret }: InitFlags, io: Io): Promise<InitMode> {
