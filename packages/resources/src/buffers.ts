@@ -100,9 +100,9 @@ export async function* freeAfterUse(chunks: AsyncIterable<Uint8Array>): AsyncGen
 }
 
 /**
- * Like `release`, but also empties other memory, if `bytes` is a whole buffer of at least 8 KiB. The caller must be its
- * only owner. Use it for bytes that have waited in a queue: V8 has moved them to its old generation, where 64 MB of
- * them pile up before a collection.
+ * Like `release`, but also empties `bytes` that are not from `allocate`, if they are a whole buffer of at least 8 KiB.
+ * The caller must be their only owner. Use it for bytes that have waited in a queue: V8 has moved them to its old
+ * generation, where 64 MB of them pile up before a collection.
  */
 export function free(bytes: Uint8Array): void {
   if (isOwned(bytes)) release(bytes)

@@ -168,6 +168,7 @@ describe.runIf(canRunContainers())('containers/', { timeout: 900_000 }, () => {
       expect(await listPins()).toContain('kept')
 
       await type('Commands that need a stopped peer', 2, (text) => `export PINSET_TOKEN=${token}\n${text}`)
+      await type('Commands that need a stopped peer', 3)
       await expectFile('pinset', 'kept', checksum)
 
       expect(await shell('podman stop pinset >/dev/null && podman wait pinset')).toBe('0\n')
@@ -296,6 +297,7 @@ describe.runIf(canRunContainers())('containers/', { timeout: 900_000 }, () => {
       await type('Back up and restore', 2)
       await waitForCluster(PEERS, containerOf)
       await type('Back up and restore', 3, withToken)
+      await type('Back up and restore', 4)
 
       clusterId = (await readStatus(alice)).clusterId
       await expectSameCluster()
