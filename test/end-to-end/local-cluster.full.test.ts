@@ -7,7 +7,7 @@ import { afterAll, describe, expect, it, onTestFinished } from 'vitest'
 
 import { hasTerminal, TestTerminal } from '../../packages/cli/test/terminal.ts'
 import { blocksOf, compareOutput } from '../support/processes/pages.ts'
-import { cidOf, must, PINSET, pinset, until } from '../support/processes/spawned-cluster.ts'
+import { cidOf, type ClusterJson, must, PINSET, pinset, until } from '../support/processes/spawned-cluster.ts'
 
 const SCRIPT = join(import.meta.dirname, '..', '..', 'scripts', 'local-cluster.ts')
 const START_TIMEOUT_MS = 120_000
@@ -145,6 +145,11 @@ describe('local-cluster', () => {
     const [, address = ''] = /peer-1 is not a member.*?npx pinset peers add (\S+)/su.exec(stderr) ?? []
     const first = await startByHand('peer-1')
     await on('peer-2', 'peers', 'add', address)
+    // Until the added peers vote, a majority needs peer-3.
+    await until('all four peers vote', async () => {
+      const { members } = JSON.parse(await on('peer-2', 'cluster', 'status', '--json')) as ClusterJson
+      return members.filter(({ suffrage }) => suffrage === 'voter').length === 4
+    })
     await on('peer-3', 'down')
     await on('peer-2', 'peers', 'rm', 'peer-3')
     await Promise.all([dave, first].map(stop))
