@@ -8,8 +8,8 @@
  * npm run bench -- soak --baseline main      measures a commit or a built checkout instead
  * ```
  *
- * Caches fill during the first half. The exit code is 1 if the last quarter needs clearly more than the third.
- * `--quick` is too short to tell. Needs Linux.
+ * A warm-up fills the buffers of the log, and the other caches fill during the first half. The exit code is 1 if the
+ * last quarter needs clearly more than the third. `--quick` is too short to tell. Needs Linux.
  */
 import { randomBytes } from 'node:crypto'
 import { readdirSync, statSync } from 'node:fs'
@@ -29,6 +29,10 @@ const SAMPLES = 200
 const PRINTED_SAMPLES = 20
 const KEPT_PINS = 50
 const ROUNDS_PER_COLLECTION = 25
+/** Enough for Raft's cache of 4 MiB, and for the write buffer of 16 MiB in the LevelDB of the log. */
+const WARM_UP_ENTRIES = 60_000
+/** An identity CID, so no node has to search for it. */
+const WARM_UP_CID = 'bafkqablimvwgy3y'
 /** The uploads have these sizes in turn. */
 const FILE_BYTES = [1000, 30_000, 300_000, 4000, 3_000_000]
 
@@ -50,7 +54,10 @@ const program = values.baseline === undefined ? PINSET : findBaseline(values.bas
 /** By time, by measure, by peer. */
 const samples: number[][][] = []
 await withCleanUp(async (stack) => {
-  const { peers } = await startCluster(stack, program)
+  const cluster = await startCluster(stack, program)
+  const { peers } = cluster
+  if (!values.quick) await fillLogBuffers(await cluster.leader())
+
   const kept: string[] = []
   const beginMs = performance.now()
   for (let round = 0; samples.length < SAMPLES; round += 1) {
@@ -65,6 +72,17 @@ await withCleanUp(async (stack) => {
   }
 })
 judge()
+
+/** The rounds alone would need hours for this, and the slowly filling buffers would look like a leak. */
+async function fillLogBuffers(peer: SpawnedPeer): Promise<void> {
+  say(`warming up with ${WARM_UP_ENTRIES} writes`)
+
+  // One at a time: concurrent writes would share an entry.
+  for (let entries = 0; entries < WARM_UP_ENTRIES; entries += 2) {
+    await call(peer, 'POST', `/pins/${WARM_UP_CID}`)
+    await call(peer, 'DELETE', `/pins/${WARM_UP_CID}`)
+  }
+}
 
 async function work(round: number, writer: SpawnedPeer, reader: SpawnedPeer, kept: string[]): Promise<void> {
   const bytes = randomBytes(FILE_BYTES[round % FILE_BYTES.length] ?? 0)
