@@ -60,14 +60,16 @@ describe('a restore with --force names the folder with the old content', () => {
   async function expectImportAfterRestore(peer: SpawnedPeer, backup: string): Promise<void> {
     const file = await add(peer, 'kept')
     await peer.must('state', 'export', backup)
+    const newer = await add(peer, 'newer')
     await peer.stop()
 
     const advice = await peer.must('cluster', 'restore', '--force', backup)
-    const [, oldContent = ''] = /content of the replaced peer is in (.+)/u.exec(advice) ?? []
+    const [, oldContent = ''] = /DIR is (.+)/u.exec(advice) ?? []
     await peer.start()
     const imported = await peer.cli('state', 'import-blocks', oldContent)
 
     expect(imported).toMatchObject({ code: 0 })
+    expect(imported.stderr).toContain(newer.cid)
     await becomes(peer, file, 'pinned')
   }
 

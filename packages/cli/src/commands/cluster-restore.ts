@@ -6,11 +6,11 @@ import { CommandError } from '../command-error.ts'
 import type { Command } from '../command.ts'
 import { hasPeerList, isInContainer } from '../connection/container.ts'
 import { findRunningPeer, namedApi } from '../connection/target.ts'
+import { findStore, type StoppedStore } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import { explainDamage } from '../files/backup-pins.ts'
 import { ListFile } from '../files/list-file.ts'
 import { withDataOption } from '../output/format.ts'
-import { findOldContent } from './init.ts'
 
 export const RESTORE: Command = {
   summary: 'Make a new cluster from a backup',
@@ -48,19 +48,22 @@ async function restore(context: Context, path: string, { force = false, dryRun =
   const { peerId, movedAside } = await initPeer({ directory, env: io.env, mode, force }).catch(explainDamage)
 
   const aside = movedAside === null ? '' : `The files that were there are now in ${movedAside}.\n`
-  const oldContent = movedAside === null ? null : await findOldContent(directory, movedAside)
-  const nextSteps = withDataOption(nextStepsText(io.env, oldContent), options.data)
+  const oldStore = movedAside === null ? null : await findStore(movedAside)
+  const nextSteps = withDataOption(nextStepsText(io.env, oldStore), options.data)
   const text = `Restored the cluster in ${directory}.\n${aside}${nextSteps}`
   await context.print({ peerId, directory, movedAside }, text)
 }
 
-function nextStepsText(env: Environment, oldContent: string | null): string {
+function nextStepsText(env: Environment, oldStore: StoppedStore | null): string {
   const isContainer = isInContainer(env)
   const openGateway = isContainer ? 'publish the port 9098' : '`pinset config api.gateway 0.0.0.0:9098`'
   const addMachines = hasPeerList(env)
     ? 'Run `pinset cluster new-secret` here. Then start the other listed machines without data; with data, they stay a separate cluster'
     : 'Add other machines: run `pinset invite` here'
-  const ownContent = oldContent === null ? '' : `\n   The content of the replaced peer is in ${oldContent}`
+  const ownContent =
+    oldStore === null
+      ? ''
+      : `\n   The replaced peer has content in ${oldStore.blocks}\n   To copy it, DIR is ${oldStore.directory}`
 
   return `The cluster is on hold: it signs nothing, and serves nothing to outsiders or followers. Next:
 1. The backup has no settings of machines. Check the name, addresses and Kubo: \`pinset config\`

@@ -1,6 +1,5 @@
 /** `pinset init`. */
 import type { InitializedPeer, InitMode } from '@pinset/peer'
-import { basename, join } from 'node:path'
 import { aborted } from 'node:util'
 
 import { CommandError } from '../command-error.ts'
@@ -70,9 +69,9 @@ export async function createPeer(
 
   const { movedAside, replacedPeerId } = made
   if (movedAside !== null) {
-    const oldContent = await findOldContent(directory, movedAside)
+    const oldStore = await findStore(movedAside)
     context.note(`The files that were there are now in ${movedAside}.`)
-    if (oldContent !== null) context.note(`The content of the replaced peer is in ${oldContent}.`)
+    if (oldStore !== null) context.note(`The content of the replaced peer is in ${oldStore.blocks}.`)
     if (made.keepsContent) context.note('The content has stayed in place, so it is not copied again.')
     if (replacedPeerId !== null) {
       context.note(`The old peer ${replacedPeerId} may still be a member; see \`pinset peers --help\`.`)
@@ -81,14 +80,6 @@ export async function createPeer(
 
   if (made.ipfsHint !== null) context.note(withDataOption(made.ipfsHint, options.data))
   return made
-}
-
-/** Returns the folder with the blocks that `--force` has moved aside, or null if it has moved none. */
-export async function findOldContent(directory: string, movedAside: string): Promise<string | null> {
-  // If `ipfs` is a volume of its own, its old files stay on that volume.
-  const onVolume = join(directory, 'ipfs', basename(movedAside))
-  const store = (await findStore(movedAside)) ?? (await findStore(onVolume))
-  return store?.directory ?? null
 }
 
 async function initMode({ join, wait = false, secret }: InitFlags, io: Io): Promise<InitMode> {

@@ -18,7 +18,7 @@ import { isLockedBy, isUnlocked } from '@pinset/resources'
 import { existsSync, readFileSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { homedir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { basename, join, resolve } from 'node:path'
 import process from 'node:process'
 import { pathToFileURL } from 'node:url'
 
@@ -139,9 +139,15 @@ export async function stoppedStore(options: TargetOptions, env: Environment): Pr
   return findRunningPeer(directory) === null ? await findStore(directory) : null
 }
 
-/** Returns the folder with the packs in or below this directory, or null if there is none. */
+/** Returns the folder with the packs of this directory, or null if there is none. */
 export async function findStore(directory: string): Promise<StoppedStore | null> {
-  for (const blocks of [join(directory, 'ipfs', 'blocks'), join(directory, 'blocks'), directory]) {
+  const places = [join(directory, 'ipfs', 'blocks'), join(directory, 'blocks'), directory]
+
+  // `--force` moves a peer to `replaced-ID`. If `ipfs` is a volume of its own, its files go to `ipfs/replaced-ID`.
+  const name = basename(resolve(directory))
+  if (name.startsWith('replaced-')) places.push(join(directory, '..', 'ipfs', name, 'blocks'))
+
+  for (const blocks of places) {
     const names: string[] = await readdir(blocks).catch(() => [])
     if (names.some((name) => /^\d+\.car$/u.test(name))) return { directory, blocks }
   }
