@@ -13,7 +13,7 @@ export interface Upload {
   readonly type: string
   readonly body: string | Blob | ReadableStream<Uint8Array>
   /** The files of the body that have the size 0. */
-  readonly emptyFiles?: readonly Blob[]
+  readonly emptyFiles?: readonly { readonly path: string; readonly content: Blob }[]
   /** The error of the source, if any. `fetch` hides this error behind its own. */
   failure?: unknown
 }
@@ -54,10 +54,10 @@ export async function prepareBody(upload: Upload, signal: AbortSignal | undefine
   const { body, emptyFiles = [] } = upload
 
   // Chromium may give the size 0 to a file that it cannot open. Then it sends this file as empty, without an error.
-  for (const file of emptyFiles) {
+  for (const { path, content } of emptyFiles) {
     signal?.throwIfAborted()
-    const { byteLength } = await file.arrayBuffer()
-    if (byteLength > 0) throw new Error('the browser could not read a file for a moment; add it again')
+    const { byteLength } = await content.arrayBuffer()
+    if (byteLength > 0) throw new Error(`the browser could not read ${path} for a moment; repeat the whole upload`)
   }
 
   const isBrowser = 'document' in globalThis || 'importScripts' in globalThis
@@ -83,7 +83,9 @@ export function multipartUpload(entries: AddSource): Upload {
   const type = `multipart/form-data; boundary=${boundary}`
   if (!isWhole(entries)) return streamUpload(type, encodeUpload(entriesFromSource(entries), boundary))
 
-  const emptyFiles = entries.flatMap(({ content }) => (content instanceof Blob && content.size === 0 ? [content] : []))
+  const emptyFiles = entries.flatMap(({ path, content }) =>
+    content instanceof Blob && content.size === 0 ? [{ path, content }] : [],
+  )
   return { type, body: blobOf(entries, boundary), emptyFiles }
 }
 

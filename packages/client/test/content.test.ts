@@ -113,7 +113,7 @@ describe('adding and reading content', () => {
   it('add() refuses a file that was absent for a moment, instead of sending it as empty', async () => {
     const file = Object.assign(new Blob([]), { arrayBuffer: () => new Blob(['back']).arrayBuffer() })
 
-    await expect(all(client.add([{ path: 'a', content: file }]))).rejects.toThrow('add it again')
+    await expect(all(client.add([{ path: 'a.txt', content: file }]))).rejects.toThrow('could not read a.txt')
   })
 
   it('add() of many small files does not need the response to be read before the upload ends', async () => {
