@@ -29,7 +29,7 @@ const SAMPLES = 200
 const PRINTED_SAMPLES = 20
 const KEPT_PINS = 50
 const ROUNDS_PER_COLLECTION = 25
-/** Enough for Raft's cache of 4 MiB, and for the write buffer of 16 MiB in the LevelDB of the log. */
+/** Enough to compact the log once, and to fill the write buffer of 16 MiB in its LevelDB. */
 const WARM_UP_ENTRIES = 60_000
 /** An identity CID, so no node has to search for it. */
 const WARM_UP_CID = 'bafkqablimvwgy3y'
