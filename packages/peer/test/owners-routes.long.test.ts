@@ -194,6 +194,12 @@ describe('the pins of another owner', () => {
     expect(calls).toEqual([])
   })
 
+  it('are left out of a retry of many pins', async () => {
+    const calls = recordCalls(cluster, 'retry')
+    await peer.client('alice').retry([file])
+    expect(calls.map(([cids]) => cids)).toEqual([[]])
+  })
+
   it('are not in the Pinning Service, even for an administrator', async () => {
     const request = { api: 'pinningService' } as const
     expect((await ask('root', `GET /pins/${file}`, request)).status).toBe(404)

@@ -1,6 +1,7 @@
 import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 import { parseCid, visibilityOf } from '@pinset/model'
-import { afterAll, describe, expect, it } from 'vitest'
+import { VisibilityGate } from '@pinset/privacy'
+import { afterAll, describe, expect, it, vi } from 'vitest'
 
 import { startPeer } from '../../../test/support/peers/index.ts'
 
@@ -14,7 +15,7 @@ describe('an upload without a visibility', () => {
       const { '': root } = await peer.add('root', `visibility=${visibility}`, { 'a.txt': visibility })
       const cid = parseCid(root)
 
-      // The upload still finds the pin, but comes after its removal in the log. With factors, it has no condition.
+      // The upload still finds the pin, but comes after its removal in the log.
       const copies = { replicationFactorMin: -1, replicationFactorMax: -1 }
       const [, { outcome }] = await Promise.all([
         peer.cluster.unpin(cid),
@@ -23,6 +24,23 @@ describe('an upload without a visibility', () => {
       expect(outcome.kind === 'pinned' && visibilityOf(outcome.pin)).toBe('private')
     },
   )
+
+  // With a label, the write has no condition that would notice the removal.
+  it('publishes nothing if its public pin with a label is removed right after the decision', async () => {
+    const { '': root } = await peer.add('root', 'visibility=public', { 'a.txt': 'with a label' })
+    const request = { ...DEFAULT_PIN_OPTIONS, cid: parseCid(root), name: 'label' }
+    await peer.cluster.pin(request)
+
+    using admit = vi.spyOn(VisibilityGate.prototype, 'admit')
+    admit.mockImplementationOnce(async function (this: VisibilityGate, ...given) {
+      const admitted = await this.admit(...given)
+      await peer.cluster.unpin(request.cid)
+      return admitted
+    })
+    const { outcome } = await peer.cluster.pin({ ...request, bytes: 100 }, { isUpload: true })
+
+    expect(outcome.kind === 'pinned' && visibilityOf(outcome.pin)).toBe('private')
+  })
 })
 
 describe('a pin of an uploaded CID', () => {
