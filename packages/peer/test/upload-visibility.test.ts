@@ -16,10 +16,9 @@ describe('an upload without a visibility', () => {
       const cid = parseCid(root)
 
       // The upload still finds the pin, but comes after its removal in the log.
-      const copies = { replicationFactorMin: -1, replicationFactorMax: -1 }
       const [, { outcome }] = await Promise.all([
         peer.cluster.unpin(cid),
-        peer.cluster.pin({ ...DEFAULT_PIN_OPTIONS, ...copies, cid, bytes: 100 }, { isUpload: true }),
+        peer.cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid, bytes: 100 }, { isUpload: true }),
       ])
       expect(outcome.kind === 'pinned' && visibilityOf(outcome.pin)).toBe('private')
     },
