@@ -64,7 +64,7 @@ describe('a restore with --force names the folder with the old content', () => {
     await peer.stop()
 
     const advice = await peer.must('cluster', 'restore', '--force', backup)
-    const [, oldContent = ''] = /DIR is (.+)/u.exec(advice) ?? []
+    const [, oldContent = ''] = /import-blocks .*?(\S+replaced-[^`]+)`/u.exec(advice) ?? []
     await peer.start()
     const imported = await peer.cli('state', 'import-blocks', oldContent)
 

@@ -74,6 +74,26 @@ describe('commands/init.ts and commands/start.ts', () => {
     expect(ran.stderr).toContain(`Choose a port with \`pinset config --data ${directory} ipfs.listen ADDRESS\`.\n`)
   })
 
+  it('init advises to copy old content from the folder that also has the old pins', async () => {
+    const movedAside = join(directory, 'replaced-1')
+    const blocks = join(movedAside, 'ipfs', 'blocks')
+    await mkdir(blocks, { recursive: true })
+    await writeFile(join(blocks, '1.car'), '')
+    const initPeer = async (): Promise<Awaited<ReturnType<PeerModule['initPeer']>>> => ({
+      peerId: OTHER_PEER_IDS[0],
+      directory,
+      movedAside,
+      isNew: true,
+      keepsContent: false,
+      replacedPeerId: null,
+      ipfsHint: null,
+    })
+    const ran = await runCommand(['init', '--data', directory, '--force'], { peer: { initPeer } })
+
+    expect(ran.stderr).toContain(`is in ${blocks}.`)
+    expect(ran.stderr).toContain(`\`pinset state import-blocks --data ${directory} ${movedAside}\``)
+  })
+
   it('init names the data directory in the commands that an error recommends', async () => {
     const initPeer = async (): Promise<never> => {
       throw new InvalidRequestError('there is a peer; start it with `pinset start`')

@@ -226,7 +226,7 @@ describe('a backup', { timeout: 60_000 }, () => {
     expect((await pinset(directory, ['cluster', 'restore', inside])).stderr).toContain('contains a peer')
     const { stdout } = await pinset(directory, ['cluster', 'restore', '--force', inside])
     expect(stdout).toMatch(/are now in .*replaced-/u)
-    expect(stdout).not.toContain('DIR is')
+    expect(stdout).not.toContain('content of the replaced peer')
     expect(await readFile(join(directory, 'config.json'), 'utf8')).toContain('attic')
     expect((await pinset(directory, ['state', 'export', '--pins-only'])).stderr).toContain('wrote 6 pins')
   })

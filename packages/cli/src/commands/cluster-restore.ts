@@ -5,11 +5,12 @@ import { countText } from '@pinset/model'
 import { CommandError } from '../command-error.ts'
 import type { Command } from '../command.ts'
 import { hasPeerList, isInContainer } from '../connection/container.ts'
-import { findRunningPeer, findStore, namedApi, type StoppedStore } from '../connection/target.ts'
+import { findRunningPeer, namedApi } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import { explainDamage } from '../files/backup-pins.ts'
 import { ListFile } from '../files/list-file.ts'
 import { withDataOption } from '../output/format.ts'
+import { describeOldFiles } from './init.ts'
 
 export const RESTORE: Command = {
   summary: 'Make a new cluster from a backup',
@@ -46,30 +47,25 @@ async function restore(context: Context, path: string, { force = false, dryRun =
   const mode = { kind: 'found', backup: file.chunks() } as const
   const { peerId, movedAside } = await initPeer({ directory, env: io.env, mode, force }).catch(explainDamage)
 
-  const aside = movedAside === null ? '' : `The files that were there are now in ${movedAside}.\n`
-  const oldStore = movedAside === null ? null : await findStore(movedAside)
-  const nextSteps = withDataOption(nextStepsText(io.env, oldStore), options.data)
-  const text = `Restored the cluster in ${directory}.\n${aside}${nextSteps}`
+  const oldFiles = movedAside === null ? [] : await describeOldFiles(movedAside, options.data)
+  const nextSteps = withDataOption(nextStepsText(io.env), options.data)
+  const text = [`Restored the cluster in ${directory}.`, ...oldFiles, nextSteps].join('\n')
   await context.print({ peerId, directory, movedAside }, text)
 }
 
-function nextStepsText(env: Environment, oldStore: StoppedStore | null): string {
+function nextStepsText(env: Environment): string {
   const isContainer = isInContainer(env)
   const openGateway = isContainer ? 'publish the port 9098' : '`pinset config api.gateway 0.0.0.0:9098`'
   const addMachines = hasPeerList(env)
     ? 'Run `pinset cluster new-secret` here. Then start the other listed machines without data; with data, they stay a separate cluster'
     : 'Add other machines: run `pinset invite` here'
-  const ownContent =
-    oldStore === null
-      ? ''
-      : `\n   The replaced peer has content in ${oldStore.blocks}\n   To copy it, DIR is ${oldStore.directory}`
 
   return `The cluster is on hold: it signs nothing, and serves nothing to outsiders or followers. Next:
 1. The backup has no settings of machines. Check the name, addresses and Kubo: \`pinset config\`
    If other machines must reach your sites and links: ${openGateway}
    If you use a Kubo, it gives its blocks to everybody, also during the hold.
 2. ${isContainer ? 'Start the container of the peer.' : 'Start the peer: `pinset up`'}
-3. Copy the content from an old disk: \`pinset state import-blocks DIR\`${ownContent}
+3. Copy the content from an old disk: \`pinset state import-blocks DIR\`
    If it does not fit on this machine, do step 6 first.
 4. Repeat what you have revoked, removed, denied or made private since the backup, and each higher --keep.
    Old tokens work again at once, and old content is served again after the hold.

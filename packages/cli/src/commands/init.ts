@@ -10,7 +10,7 @@ import type { Context } from '../context.ts'
 import type { Io } from '../io.ts'
 import { listenAddresses } from '../options/arguments.ts'
 import { invitationFrom, textFrom } from '../options/secrets.ts'
-import { withDataOption } from '../output/format.ts'
+import { quoted, withDataOption } from '../output/format.ts'
 
 export const NEW_PEER_OPTIONS = {
   '--name <name>': 'name of the peer (default: the name of this machine)',
@@ -69,9 +69,9 @@ export async function createPeer(
 
   const { movedAside, replacedPeerId } = made
   if (movedAside !== null) {
-    const oldStore = await findStore(movedAside)
-    context.note(`The files that were there are now in ${movedAside}.`)
-    if (oldStore !== null) context.note(`The content of the replaced peer is in ${oldStore.blocks}.`)
+    for (const line of await describeOldFiles(movedAside, options.data)) {
+      context.note(line)
+    }
     if (made.keepsContent) context.note('The content has stayed in place, so it is not copied again.')
     if (replacedPeerId !== null) {
       context.note(`The old peer ${replacedPeerId} may still be a member; see \`pinset peers --help\`.`)
@@ -80,6 +80,21 @@ export async function createPeer(
 
   if (made.ipfsHint !== null) context.note(withDataOption(made.ipfsHint, options.data))
   return made
+}
+
+/** Returns lines that say where `--force` has moved the old files, and how to get their content back. */
+export async function describeOldFiles(movedAside: string, data: string | undefined): Promise<string[]> {
+  const files = `The files that were there are now in ${movedAside}.`
+  const oldStore = await findStore(movedAside)
+  if (oldStore === null) return [files]
+
+  // The blocks may be on another disk. The command needs the folder with the old pins, to compare them.
+  const command = withDataOption(`\`pinset state import-blocks ${quoted(movedAside)}\``, data)
+  return [
+    files,
+    `The content of the replaced peer is in ${oldStore.blocks}.`,
+    `When the new peer runs, copy it with ${command}.`,
+  ]
 }
 
 async function initMode({ join, wait = false, secret }: InitFlags, io: Io): Promise<InitMode> {
