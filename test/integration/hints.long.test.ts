@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { afterAll, describe, expect, it } from 'vitest'
 
-import { cidText, type InProcessPeer, startPeer, until } from '../support/peers/index.ts'
+import { cidText, type InProcessPeer, type Ran, startPeer, until } from '../support/peers/index.ts'
 
 const peer = await startPeer()
 afterAll(peer.stop)
@@ -175,7 +175,47 @@ describe('a restored cluster', () => {
     expect(await importBlocks()).toEqual(['pin set --private app'])
     expect(await say('versions app', restored)).toContain('makes new versions public')
 
+    const { host } = new URL(restored.urls.api)
+    const remote = await say(`state import-blocks --api http://root:${restored.tokens.root}@${host} ${old.directory}`)
+    expect(findCommands(remote)).toEqual([`pin set --api http://${host} --private app`])
+
     await say('pin set --private app', restored)
     expect(await importBlocks()).toEqual([])
+  })
+})
+
+describe('the advice for a peer with --data', () => {
+  /** Without `--data`, a command would use the other cluster. */
+  const run = (line: string): Promise<Ran> => peer.run(line.split(' '))
+
+  it('brings back the pins and the content after `init --force`, and gives nothing to another cluster', async () => {
+    await using replaced = await startPeer()
+    await addPages('name=diary&visibility=private', ['secret'], replaced)
+    await replaced.shutDown()
+    const created = await run(`init --force --data ${replaced.directory}`)
+    await replaced.start()
+
+    const importBlocks = findCommands(created.stderr).find((each) => each.startsWith('state import-blocks')) ?? ''
+    const refused = await run(importBlocks)
+    const file = join(await replaced.writeFiles({}), 'old.backup')
+    const steps = findCommands(refused.stderr).filter((each) => each.startsWith('state '))
+    for (const step of [...steps, importBlocks]) {
+      expect(await run(step.replace('pinset-old.backup', file)), step).toMatchObject({ code: 0 })
+    }
+
+    expect(await replaced.must(['cat', 'diary/index.html'])).toBe('secret')
+    expect(await say('ls')).not.toContain('diary')
+  })
+
+  it('names this peer in each step after `cluster restore --force`, and the old disk', async () => {
+    await using replaced = await startPeer()
+    await addPages('name=notes', ['notes'], replaced)
+    const file = join(await replaced.writeFiles({}), 'pinset.backup')
+    await replaced.must(['state', 'export', file])
+    await replaced.shutDown()
+
+    const steps = findCommands((await run(`cluster restore --force --data ${replaced.directory} ${file}`)).stdout)
+    expect(steps.filter((step) => !step.includes(`--data ${replaced.directory}`))).toEqual([])
+    expect(steps.filter((step) => step.includes('import-blocks'))).toEqual([expect.stringContaining('replaced-')])
   })
 })

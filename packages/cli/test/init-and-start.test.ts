@@ -1,4 +1,5 @@
 import { createClient } from '@pinset/client'
+import { advise } from '@pinset/endpoints'
 import { InvalidRequestError, LockedError, PeerUnreachableError } from '@pinset/interface'
 import { mkdir, mkdtemp, open, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -103,6 +104,23 @@ describe('commands/init.ts and commands/start.ts', () => {
       code: 1,
       stderr: `pinset: there is a peer; start it with \`pinset start --data ${directory}\`\n`,
     })
+  })
+
+  it('start exports an older directory, and restores it in another one', async () => {
+    const startPeer = async (): Promise<never> => {
+      throw new InvalidRequestError(advise({ code: 'older-directory', directory }))
+    }
+    const { stderr } = await runCommand(['start', '--data', directory], {
+      peer: { startPeer, hasPeer: async () => true },
+    })
+
+    const targets = Array.from(stderr.matchAll(/`pinset (\S+ \S+) --data (\S+)/gu), ([, ...parts]) => parts)
+    expect(targets).toEqual([
+      ['state export', directory],
+      ['cluster restore', 'NEW'],
+      ['state import', 'NEW'],
+      ['state import-blocks', 'NEW'],
+    ])
   })
 
   it('the first signal ends an init that hangs', async () => {

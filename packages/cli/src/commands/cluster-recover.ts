@@ -49,7 +49,7 @@ async function recover(context: Context, { yes = false }): Promise<void> {
   ]
   if (replication.min > 1) {
     lines.push(
-      `Until there are ${replication.min} peers, nothing new can be pinned. \`pinset cluster set replication 1\` changes that.`,
+      `Until there are ${replication.min} peers, nothing new can be pinned. \`pinset cluster set${data} replication 1\` changes that.`,
     )
   }
   lines.push(

@@ -5,11 +5,11 @@ import { countText } from '@pinset/model'
 import { CommandError } from '../command-error.ts'
 import type { Command } from '../command.ts'
 import { hasPeerList, isInContainer } from '../connection/container.ts'
-import { findRunningPeer, namedApi } from '../connection/target.ts'
+import { findRunningPeer, findStore, namedApi } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import { explainDamage } from '../files/backup-pins.ts'
 import { ListFile } from '../files/list-file.ts'
-import { withDataOption } from '../output/format.ts'
+import { quoted, withDataOption } from '../output/format.ts'
 import { describeOldFiles } from './init.ts'
 
 export const RESTORE: Command = {
@@ -47,13 +47,15 @@ async function restore(context: Context, path: string, { force = false, dryRun =
   const mode = { kind: 'found', backup: file.chunks() } as const
   const { peerId, movedAside } = await initPeer({ directory, env: io.env, mode, force }).catch(explainDamage)
 
-  const oldFiles = movedAside === null ? [] : await describeOldFiles(movedAside, options.data)
-  const nextSteps = withDataOption(nextStepsText(io.env), options.data)
+  const oldStore = movedAside === null ? null : await findStore(movedAside)
+  const oldFiles = movedAside === null ? [] : describeOldFiles(movedAside, oldStore)
+  const oldDisk = oldStore === null ? 'DIR' : quoted(oldStore.directory)
+  const nextSteps = withDataOption(nextStepsText(io.env, oldDisk), options.data)
   const text = [`Restored the cluster in ${directory}.`, ...oldFiles, nextSteps].join('\n')
   await context.print({ peerId, directory, movedAside }, text)
 }
 
-function nextStepsText(env: Environment): string {
+function nextStepsText(env: Environment, oldDisk: string): string {
   const isContainer = isInContainer(env)
   const openGateway = isContainer ? 'publish the port 9098' : '`pinset config api.gateway 0.0.0.0:9098`'
   const addMachines = hasPeerList(env)
@@ -65,7 +67,7 @@ function nextStepsText(env: Environment): string {
    If other machines must reach your sites and links: ${openGateway}
    If you use a Kubo, it gives its blocks to everybody, also during the hold.
 2. ${isContainer ? 'Start the container of the peer.' : 'Start the peer: `pinset up`'}
-3. Copy the content from an old disk: \`pinset state import-blocks DIR\`
+3. Copy the content from an old disk: \`pinset state import-blocks ${oldDisk}\`
    If it does not fit on this machine, do step 6 first.
 4. Repeat what you have revoked, removed, denied or made private since the backup, and each higher --keep.
    Old tokens work again at once, and old content is served again after the hold.

@@ -5,7 +5,7 @@ import { aborted } from 'node:util'
 import { CommandError } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
 import { isInContainer } from '../connection/container.ts'
-import { findStore } from '../connection/target.ts'
+import { findStore, type StoppedStore } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import type { Io } from '../io.ts'
 import { listenAddresses } from '../options/arguments.ts'
@@ -69,8 +69,12 @@ export async function createPeer(
 
   const { movedAside, replacedPeerId } = made
   if (movedAside !== null) {
-    for (const line of await describeOldFiles(movedAside, options.data)) {
-      context.note(line)
+    const oldStore = await findStore(movedAside)
+    for (const line of describeOldFiles(movedAside, oldStore)) context.note(line)
+    if (oldStore !== null) {
+      // Only `movedAside` has the old pins, which this command compares with the new ones.
+      const command = withDataOption(`\`pinset state import-blocks ${quoted(movedAside)}\``, options.data)
+      context.note(`To get it back, start the new peer, and run ${command}. It says what to do about missing pins.`)
     }
     if (made.keepsContent) context.note('The content has stayed in place, so it is not copied again.')
     if (replacedPeerId !== null) {
@@ -82,19 +86,10 @@ export async function createPeer(
   return made
 }
 
-/** Returns lines that say where `--force` has moved the old files, and how to get their content back. */
-export async function describeOldFiles(movedAside: string, data: string | undefined): Promise<string[]> {
+/** Returns lines that say where `--force` has moved the old files. The blocks may be on another disk. */
+export function describeOldFiles(movedAside: string, oldStore: StoppedStore | null): string[] {
   const files = `The files that were there are now in ${movedAside}.`
-  const oldStore = await findStore(movedAside)
-  if (oldStore === null) return [files]
-
-  // The blocks may be on another disk. The command needs the folder with the old pins, to compare them.
-  const command = withDataOption(`\`pinset state import-blocks ${quoted(movedAside)}\``, data)
-  return [
-    files,
-    `The content of the replaced peer is in ${oldStore.blocks}.`,
-    `When the new peer runs, copy it with ${command}.`,
-  ]
+  return oldStore === null ? [files] : [files, `The content of the replaced peer is in ${oldStore.blocks}.`]
 }
 
 async function initMode({ join, wait = false, secret }: InitFlags, io: Io): Promise<InitMode> {

@@ -57,6 +57,12 @@ export function namedApi(options: TargetOptions, env: Environment): string | und
   return options.api ?? (options.data === undefined ? env['PINSET_API'] : undefined)
 }
 
+/** Returns the words of a command with the option that chooses the same peer. Leaves out a token in the URL. */
+export function withTarget(command: string, { api, data }: TargetOptions): string {
+  if (api !== undefined) return `${command} --api ${quoted(api.replace(/(?<=^|\/\/)[^/]*@/u, ''))}`
+  return data === undefined ? command : `${command} --data ${quoted(data)}`
+}
+
 /**
  * Returns the URL and the token for a client. It sends no request.
  *

@@ -5,7 +5,7 @@ import { cidKey, countText, isReservedOwner, nameKey, visibilityOf } from '@pins
 import { openSource, readList, type Source } from '@pinset/sources'
 
 import { CommandError, refusal } from '../command-error.ts'
-import { findStore } from '../connection/target.ts'
+import { findStore, withTarget } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import { someOf } from '../options/names.ts'
 import { commandText, quoted } from '../output/format.ts'
@@ -34,7 +34,7 @@ export async function importBlocks(context: Context, from: string): Promise<void
     mode: pin.mode,
     visibility: visibilityOf(pin),
   }))
-  if (pins.length === 0) throw refusal('the cluster has no pins; first restore a backup with `pinset cluster restore`')
+  if (pins.length === 0) throw await explainNoPins(disk)
 
   const source = { ...disk, hasShardLists: true }
   const failure = await copyPins(context, source, pins, 'run the command again with the disk of another peer')
@@ -44,16 +44,18 @@ export async function importBlocks(context: Context, from: string): Promise<void
   if (failure !== undefined) throw failure.error
 }
 
-async function openDirectory({ io, signal }: Context, directory: string): Promise<OldDisk> {
+async function openDirectory({ io, options, signal }: Context, directory: string): Promise<OldDisk> {
   const store = await findStore(directory)
   if (store === null) throw hasNoBlocks(directory)
 
   const { salvageBlocks, salvagePins } = await io.loadPeer()
   const blocks = await salvageBlocks({ directory: store.blocks, signal })
+  const exportPins = `pinset state export --data ${quoted(directory)} pinset-old.backup`
+  const importPins = `pinset ${withTarget('state import', options)} --pins-only pinset-old.backup`
   return {
     title: directory,
     hasWholePinset: true,
-    advice: `run \`pinset state export --data ${quoted(directory)} pinset-old.backup\`, \`pinset state import --pins-only pinset-old.backup\`, and this command again`,
+    advice: `run \`${exportPins}\`, \`${importPins}\`, and this command again`,
     getBlock: async (cid) => (await blocks.get(cid)) ?? Buffer.of(),
     async listPins() {
       // A backup on the disk may lack the newest pins.
@@ -64,14 +66,14 @@ async function openDirectory({ io, signal }: Context, directory: string): Promis
   }
 }
 
-async function openServer({ signal }: Context, url: string): Promise<OldDisk> {
+async function openServer({ options, signal }: Context, url: string): Promise<OldDisk> {
   const { title, getBlock, list } = await openSource(url, { signal })
   if (getBlock === undefined) throw hasNoBlocks(title)
 
   return {
     title,
     hasWholePinset: false,
-    advice: 'run `pinset state import --private URL`',
+    advice: `run \`pinset ${withTarget('state import', options)} --private URL\``,
     getBlock,
     listPins: () => Array.fromAsync(readPins(list())),
     [Symbol.dispose]() {},
@@ -111,7 +113,8 @@ async function noteDifferences(context: Context, disk: OldDisk, pins: readonly O
     ({ cid, visibility }) =>
       visibility === 'private' && present.get(cidKey(cid)) === 'public' && !wasPublic.has(cidKey(cid)),
   )
-  notePins(context, exposed, `public here, but private in ${title}; to hide them, run \`pinset pin set CID --private\``)
+  const hide = `pinset ${withTarget('pin set', context.options)} CID --private`
+  notePins(context, exposed, `public here, but private in ${title}; to hide them, run \`${hide}\``)
 
   noteRemovals(context, title, oldPins, ofPeople)
   context.note(
@@ -151,7 +154,8 @@ function noteSettings(
     const old = oldSettings.get(nameKey(request))
     const flags = old === undefined ? [] : listSaferFlags(request, old)
     if (flags.length > 0) {
-      commands.add(commandText(`pin set ${flags.join(' ')}`, request.owner || undefined, request.name))
+      const command = [withTarget('pin set', context.options), ...flags].join(' ')
+      commands.add(commandText(command, request.owner || undefined, request.name))
     }
   }
   if (commands.size === 0) return
@@ -175,6 +179,12 @@ function notePins(context: Context, pins: readonly OldPin[], fact: string): void
 
   context.note(`these pins are ${fact}:`)
   for (const line of someOf(pins.map(({ cid, name }) => `${cid.toString()} ${name}`))) context.note(line)
+}
+
+async function explainNoPins(disk: OldDisk): Promise<CommandError> {
+  const restore = 'the cluster has no pins; first restore a backup with `pinset cluster restore`'
+  const hasPins = Boolean((await disk.listPins())?.length)
+  return refusal(hasPins ? `${restore}. To bring back only the pins of ${disk.title}, ${disk.advice}` : restore)
 }
 
 function hasNoBlocks(title: string): CommandError {

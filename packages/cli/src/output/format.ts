@@ -177,7 +177,7 @@ export function commandText(command: string, owner: string | undefined, ...names
 export function withDataOption(message: string, data: string | undefined): string {
   if (data === undefined) return message
   const local =
-    /`pinset (?:(?:add|config|down|id|init|start|state import-blocks|up)\b(?![^`]*(?:--data|` there))|invite(?=` here))/gu
+    /`pinset (?:(?:add|cluster (?:new-secret|resume)|config|down|id|init|start|state (?:export|import-blocks)|up)\b(?![^`]*(?:--data|` there))|invite(?=` here))/gu
   return message.replaceAll(local, (words) => `${words} --data ${quoted(data)}`)
 }
 

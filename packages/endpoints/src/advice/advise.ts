@@ -58,8 +58,9 @@ const ADVICE: { readonly [Code in DiagnosisCode]: (facts: Diagnosis<Code>) => st
   'no-database': () => 'run "pinset init" first, or name the right data directory',
   'older-directory': ({ directory }) =>
     'Run `pinset state export FILE` with that build. Then use this build and a new data directory: ' +
-    'run `pinset cluster restore FILE`, or `pinset state import --pins-only FILE` if the restore is refused. ' +
-    `Get the content with \`pinset state import-blocks ${directory}\``,
+    'run `pinset cluster restore --data NEW FILE`, ' +
+    'or `pinset state import --data NEW --pins-only FILE` if the restore is refused. ' +
+    `Get the content with \`pinset state import-blocks --data NEW ${directory}\``,
   'log-damaged': () =>
     'If most voters have lost data, stop all peers, and run "pinset cluster recover" on the healthiest one',
   'only-copy-damaged': () =>
