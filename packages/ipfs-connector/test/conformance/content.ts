@@ -13,7 +13,7 @@ import {
   NotStoredError,
   type Lease,
 } from '@pinset/interface'
-import { fetchPins, unpinAll } from '@pinset/model'
+import { fetchPins, sumBy, unpinAll } from '@pinset/model'
 import { extract } from 'it-tar'
 import type { CID } from 'multiformats/cid'
 import { describe, expect, it } from 'vitest'
@@ -352,6 +352,23 @@ export function describeContent(kind: NodeKind): void {
       expect(await other.neighbours()).toContain(id)
       await other.setSiblings([])
       expect(await other.findPins([first, second])).toMatchObject([{ isOwn: true }, { isOwn: true }])
+    })
+
+    it('counts no byte twice in the progress, because a quota stops a pin by this number', async () => {
+      const [repeated, first, second] = [leaf(), leaf(), leaf()]
+      const inner = [parent(repeated, first), parent(repeated, second)]
+      const root = parent(...inner)
+      const blocks = [repeated, first, second, ...inner, root]
+      await store(ipfs, ...blocks)
+
+      let reportedBytes = 0
+      await fetchPin(other, root.cid, {
+        origins: (await ipfs.id()).addresses,
+        onProgress: ({ bytes }) => {
+          reportedBytes = Math.max(reportedBytes, bytes)
+        },
+      })
+      expect(reportedBytes).toBe(sumBy(blocks, ({ bytes }) => bytes.length))
     })
 
     it('asks origins for first blocks, and fetches many pins with one result for each', async () => {

@@ -59,9 +59,10 @@ export interface PinToAdd extends Pin {
   readonly size?: ExpectedSize | undefined
 }
 
-/** The blocks that a call has fetched or found, and their bytes. */
 export interface PinProgress {
+  /** The blocks that a call has fetched or found. */
   blocks: number
+  /** The bytes that it has fetched. A quota stops the pin by this number, so no block may count twice. */
   bytes: number
   session?: Session
 }
@@ -453,6 +454,9 @@ export class Pins {
   }
 
   async #get(cid: CID, fetch: Fetch): Promise<Uint8Array> {
+    const { store, bitswap } = this.#components
+    const isNew = store.size(cid) === undefined
+
     // Bitswap stores the blocks that it fetches. A block that it finds here is put too: the index may know it only with
     // another codec, or the write of another transfer may still fail.
     let stored: Promise<void> | undefined
@@ -460,9 +464,9 @@ export class Pins {
       stored ??= fetch.transfer.put(...block)
       return stored
     }
-    const bytes = await this.#components.bitswap.get(cid, { ...fetch, transfer: { ...fetch.transfer, put } })
+    const bytes = await bitswap.get(cid, { ...fetch, transfer: { ...fetch.transfer, put } })
     await put(cid, bytes)
-    fetch.onBlock(bytes.byteLength)
+    fetch.onBlock(isNew ? bytes.byteLength : 0)
     return bytes
   }
 }
