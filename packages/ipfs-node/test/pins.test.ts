@@ -129,6 +129,16 @@ describe('Pins.addMany', () => {
     await putBlocks(origin, [one])
     expect(await node.pins.addMany([{ ...toPin(one), origins: [nodeAddress(origin)] }], { signal })).toEqual([COPY])
   })
+
+  it('counts the bytes of a root once, although its first write finds no space', async ({ signal }) => {
+    const [node, origin] = await Promise.all([openTestNode({ isPrivate: false }), openTestNode({ isPrivate: false })])
+    await putBlocks(origin, [one])
+    vi.spyOn(node.store.space, 'takeFreeSpace').mockResolvedValueOnce(1)
+
+    const progress = { blocks: 0, bytes: 0 }
+    await node.pins.addMany([{ ...toPin(one), origins: [nodeAddress(origin)] }], { signal, progress })
+    expect(progress).toMatchObject({ blocks: 2, bytes: one.bytes.length })
+  })
 })
 
 describe('Pins.askOrigins', () => {

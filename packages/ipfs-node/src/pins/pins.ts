@@ -62,7 +62,7 @@ export interface PinToAdd extends Pin {
 export interface PinProgress {
   /** The blocks that a call has fetched or found. */
   blocks: number
-  /** The bytes that it has fetched. A quota stops the pin by this number, so no block may count twice. */
+  /** The bytes that the call has fetched. A quota stops the pin by this number, so no block may count twice. */
   bytes: number
   session?: Session
 }
@@ -379,8 +379,13 @@ export class Pins {
     const { holderNodes = [] } = fetch
     using transfer = store.begin()
     transfer.makeOptional()
-    if (holderNodes.length === 0) await this.#findSource(root, { ...fetch, transfer })
+
+    const found: number[] = []
+    const onBlock = (bytes: number): void => void found.push(bytes)
+    if (holderNodes.length === 0) await this.#findSource(root, { ...fetch, transfer, onBlock })
     await transfer.flush()
+    // A root without space is dropped. Its bytes count when it is fetched again.
+    for (const bytes of found) fetch.onBlock(store.size(root) === undefined ? 0 : bytes)
     if (size === undefined) return
 
     const read = async (cid: CID, signal: AbortSignal): Promise<Uint8Array> => {
