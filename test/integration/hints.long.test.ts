@@ -198,8 +198,7 @@ describe('the advice for a peer with --data', () => {
     const importBlocks = findCommands(created.stderr).find((each) => each.startsWith('state import-blocks')) ?? ''
     const refused = await run(importBlocks)
     const file = join(await replaced.writeFiles({}), 'old.backup')
-    const steps = findCommands(refused.stderr).filter((each) => each.startsWith('state '))
-    for (const step of [...steps, importBlocks]) {
+    for (const step of [...findCommands(refused.stderr), importBlocks]) {
       expect(await run(step.replace('pinset-old.backup', file)), step).toMatchObject({ code: 0 })
     }
 
@@ -207,11 +206,15 @@ describe('the advice for a peer with --data', () => {
     expect(await say('ls')).not.toContain('diary')
   })
 
-  it('names this peer in each step after `cluster restore --force`, and the old disk', async () => {
+  it('names this peer in each step before and after `cluster restore --force`, and the old disk', async () => {
     await using replaced = await startPeer()
     await addPages('name=notes', ['notes'], replaced)
     const file = join(await replaced.writeFiles({}), 'pinset.backup')
     await replaced.must(['state', 'export', file])
+    expect(findCommands((await run(`cluster restore --data ${replaced.directory} ${file}`)).stderr)).toEqual([
+      `down --data ${replaced.directory}`,
+      `state import --data ${replaced.directory} --pins-only FILE`,
+    ])
     await replaced.shutDown()
 
     const steps = findCommands((await run(`cluster restore --force --data ${replaced.directory} ${file}`)).stdout)

@@ -117,9 +117,9 @@ describe('commands/init.ts and commands/start.ts', () => {
     const targets = Array.from(stderr.matchAll(/`pinset (\S+ \S+) --data (\S+)/gu), ([, ...parts]) => parts)
     expect(targets).toEqual([
       ['state export', directory],
-      ['cluster restore', 'NEW'],
-      ['state import', 'NEW'],
-      ['state import-blocks', 'NEW'],
+      ['cluster restore', 'NEW_DIR'],
+      ['state import', 'NEW_DIR'],
+      ['state import-blocks', 'NEW_DIR'],
     ])
   })
 

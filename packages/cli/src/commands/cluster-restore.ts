@@ -5,8 +5,8 @@ import { countText } from '@pinset/model'
 import { CommandError } from '../command-error.ts'
 import type { Command } from '../command.ts'
 import { hasPeerList, isInContainer } from '../connection/container.ts'
-import { findRunningPeer, findStore, namedApi } from '../connection/target.ts'
-import type { Context } from '../context.ts'
+import { findRunningPeer, findStore, namedApi, withTarget } from '../connection/target.ts'
+import type { Context, GlobalOptions } from '../context.ts'
 import { explainDamage } from '../files/backup-pins.ts'
 import { ListFile } from '../files/list-file.ts'
 import { quoted, withDataOption } from '../output/format.ts'
@@ -38,7 +38,8 @@ async function restore(context: Context, path: string, { force = false, dryRun =
   await using file = new ListFile(path, context)
   await file.open({ again: false })
   if (!(await file.isBackup())) {
-    throw new CommandError(`${path} is not a backup; to pin everything in a list, use \`pinset state import\``)
+    const importList = `pinset ${withTarget('state import', options)}`
+    throw new CommandError(`${path} is not a backup; to pin everything in a list, use \`${importList}\``)
   }
   if (dryRun) return await checkBackup(context, file)
 
@@ -87,21 +88,23 @@ async function checkBackup(context: Context, file: ListFile): Promise<void> {
 /** @throws {CommandError} when the new peer cannot be created in the data directory. */
 async function checkDirectory({ directory, io, options }: Context, force: boolean): Promise<void> {
   if (namedApi(options, io.env)) {
-    throw notRestored('restore a backup on the new machine itself, without --api or PINSET_API')
+    throw notRestored('restore a backup on the new machine itself, without --api or PINSET_API', options)
   }
 
   const { hasPeer } = await io.loadPeer()
   if (findRunningPeer(directory) !== null || (!force && (await hasPeer(directory)))) {
-    const stop = isInContainer(io.env) ? 'stop its container' : 'stop it with `pinset down`'
+    const stop = isInContainer(io.env) ? 'stop its container' : `stop it with \`pinset ${withTarget('down', options)}\``
     throw notRestored(
       `a backup makes a new cluster, but ${directory} contains a peer. To replace this peer, ${stop}, and use --force`,
+      options,
     )
   }
 }
 
-function notRestored(reason: string): CommandError {
+function notRestored(reason: string, options: GlobalOptions): CommandError {
+  const importPins = `pinset ${withTarget('state import', options)} --pins-only FILE`
   return new CommandError(
-    `nothing has changed: ${reason}. To bring back only the pins, into a running cluster, use \`pinset state import --pins-only FILE\``,
+    `nothing has changed: ${reason}. To bring back only the pins, into a running cluster, use \`${importPins}\``,
   )
 }
 

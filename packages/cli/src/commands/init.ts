@@ -74,7 +74,7 @@ export async function createPeer(
     if (oldStore !== null) {
       // Only `movedAside` has the old pins, which this command compares with the new ones.
       const command = withDataOption(`\`pinset state import-blocks ${quoted(movedAside)}\``, options.data)
-      context.note(`To get it back, start the new peer, and run ${command}. It says what to do about missing pins.`)
+      context.note(`To get this content back, start the new peer, and follow the advice of ${command}.`)
     }
     if (made.keepsContent) context.note('The content has stayed in place, so it is not copied again.')
     if (replacedPeerId !== null) {

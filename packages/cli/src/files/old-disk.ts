@@ -182,9 +182,12 @@ function notePins(context: Context, pins: readonly OldPin[], fact: string): void
 }
 
 async function explainNoPins(disk: OldDisk): Promise<CommandError> {
-  const restore = 'the cluster has no pins; first restore a backup with `pinset cluster restore`'
-  const hasPins = Boolean((await disk.listPins())?.length)
-  return refusal(hasPins ? `${restore}. To bring back only the pins of ${disk.title}, ${disk.advice}` : restore)
+  const oldPins = (await disk.listPins()) ?? []
+  return refusal(
+    oldPins.length === 0
+      ? 'the cluster has no pins; first restore a backup with `pinset cluster restore`'
+      : `the cluster has no pins. To bring back the pins of ${disk.title}, ${disk.advice}`,
+  )
 }
 
 function hasNoBlocks(title: string): CommandError {

@@ -58,18 +58,19 @@ const ADVICE: { readonly [Code in DiagnosisCode]: (facts: Diagnosis<Code>) => st
   'no-database': () => 'run "pinset init" first, or name the right data directory',
   'older-directory': ({ directory }) =>
     'Run `pinset state export FILE` with that build. Then use this build and a new data directory: ' +
-    'run `pinset cluster restore --data NEW FILE`, ' +
-    'or `pinset state import --data NEW --pins-only FILE` if the restore is refused. ' +
-    `Get the content with \`pinset state import-blocks --data NEW ${directory}\``,
+    'run `pinset cluster restore --data NEW_DIR FILE`, ' +
+    'or `pinset state import --data NEW_DIR --pins-only FILE` if the restore is refused. ' +
+    `Get the content with \`pinset state import-blocks --data NEW_DIR ${directory}\``,
   'log-damaged': () =>
     'If most voters have lost data, stop all peers, and run "pinset cluster recover" on the healthiest one',
   'only-copy-damaged': () =>
-    'Stop this peer, and run "pinset state export FILE"; if that fails, take the newest file of the folder "backups". ' +
-    'Restore it in a new data directory with "pinset cluster restore FILE", ' +
-    'and copy the content with "pinset state import-blocks"',
+    'Stop this peer, and run "pinset state export --data OLD_DIR FILE"; ' +
+    'if that fails, take the newest file of the folder "backups". ' +
+    'Restore it in a new data directory with "pinset cluster restore --data NEW_DIR FILE", ' +
+    'and copy the content with "pinset state import-blocks --data NEW_DIR OLD_DIR"',
   'state-damaged': () =>
     'If the cluster has other peers, use one of them. Otherwise restore the newest file of the folder "backups" ' +
-    'in a new data directory, with "pinset cluster restore FILE"',
+    'in a new data directory, with "pinset cluster restore --data NEW_DIR FILE"',
   'waiting-for-snapshot': () => `If they elect no leader, ${RECOVER_OR_RESTORE}`,
   'no-snapshot': () => RECOVER_OR_RESTORE,
   'removed-without-state': () => 'run `pinset init --force --join INVITATION` to join again',
