@@ -1,8 +1,9 @@
 /** `pinset get` and `pinset ls`. */
 import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
+import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
-import { chmod, mkdir, mkdtemp, readdir, readFile, rm, stat, utimes, writeFile } from 'node:fs/promises'
+import { chmod, mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, utimes, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -94,6 +95,34 @@ describe('pinset get', () => {
     expect((await pinset(['cat', 'a b/c/d//e.txt'])).stdout).toBe('d/e.txt')
     expect((await pinset(['cat', 'a b/f/g.txt'])).stdout).toBe('f/g.txt')
     expect((await pinset(['pin', 'add', 'a b/c/d/e.txt', '--name', 'e'])).code).toBe(0)
+  })
+
+  it
+    .skipIf(isWindows)
+    .each([
+      'get photos --force -o',
+      'get photos/one.jpg --force -o',
+      'get photos --format car --force -o',
+      'state export',
+    ])('`%s` replaces neither a pipe nor a link to it', async (command) => {
+    const [pipe, link] = [join(directory, 'pipe'), join(directory, 'link')]
+    execFileSync('mkfifo', [pipe])
+    await symlink(pipe, link)
+
+    for (const target of [pipe, link]) {
+      expect(await pinset([...command.split(' '), target])).toMatchObject({
+        code: 1,
+        stderr: expect.stringContaining('is a device or a pipe'),
+      })
+      expect((await stat(target)).isFIFO()).toBe(true)
+    }
+  })
+
+  it.skipIf(isWindows)('replaces no pipe inside of a folder', async () => {
+    execFileSync('mkfifo', [join(directory, 'one.jpg')])
+    const { code, stderr } = await pinset(['get', 'photos', '--force', '-o', directory])
+    expect([code, stderr]).toEqual([1, expect.stringContaining('one.jpg: a device or a pipe is in its place')])
+    expect((await stat(join(directory, 'one.jpg'))).isFIFO()).toBe(true)
   })
 
   it('replaces no existing file, except with --force', async () => {

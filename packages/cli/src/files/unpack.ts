@@ -40,7 +40,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 
 import { CommandError } from '../command-error.ts'
 import { nameIsTaken, TargetFile, timeOf, writeSmallFile } from './target-file.ts'
-import { checkParent, explainWriteError } from './write-file.ts'
+import { checkPlace, explainWriteError, isSpecialFile } from './write-file.ts'
 
 const BATCH_BLOCKS = 128
 const BATCH_BYTES = 4 << 20
@@ -126,7 +126,7 @@ interface Task {
  */
 export async function unpack(getBlock: GetBlock, root: CID, target: string, options: UnpackOptions): Promise<Unpacked> {
   try {
-    checkParent(target)
+    checkPlace(target)
     return await new Unpacker(getBlock, options).run(root, target)
   } catch (error) {
     throw explainWriteError(error, target)
@@ -225,7 +225,10 @@ class Unpacker {
       // On Windows, even an exclusive open follows a link, which an entry with the same name may have made.
       const isFree = place.isNew && process.platform !== 'win32'
       const found = isFree ? undefined : lstatSync(place.path, { throwIfNoEntry: false })
-      if (found !== undefined) claimName(place)
+      if (found !== undefined) {
+        claimName(place)
+        if (isSpecialFile(found)) throw new EntryError('a device or a pipe is in its place; move it away')
+      }
 
       if (node.kind === 'directory') this.#makeDirectory(place.path, cid, node, found)
       else if (found?.isDirectory() === true) throw new EntryError('a folder is in its place; move the folder away')

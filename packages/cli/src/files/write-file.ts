@@ -1,8 +1,8 @@
 /** Writes one file so that it appears only when it is complete, and explains the errors of writes. */
 import { release } from '@pinset/resources'
-import { lstatSync } from 'node:fs'
+import { lstatSync, type Stats, statSync } from 'node:fs'
 import { mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 
 import { CommandError, DISK_FULL } from '../command-error.ts'
 
@@ -34,7 +34,7 @@ export async function writeFileOnce(
   }
 
   try {
-    checkParent(target)
+    checkPlace(target)
     checkTarget(target, replace)
 
     const directory = await mkdtemp(join(dirname(target), '.pinset-'))
@@ -50,10 +50,29 @@ export async function writeFileOnce(
   }
 }
 
-/** @throws {CommandError} when the folder of the target is missing. */
-export function checkParent(target: string): void {
+/** @throws {CommandError} when the folder of the target is missing, or the target leads to a device or a pipe. */
+export function checkPlace(target: string): void {
   if (lstatSync(dirname(target), { throwIfNoEntry: false }) === undefined) {
     throw new CommandError(`there is no folder ${dirname(target)}; create it first`)
+  }
+
+  // /dev/stdout is a link, which leads to a usual file while the output is redirected.
+  if (dirname(resolve(target)) === '/dev' || leadsToSpecialFile(target)) {
+    throw new CommandError(`${target} is a device or a pipe; name a file instead`)
+  }
+}
+
+/** Whether it is a device, a pipe or a socket. Other programs need these, so no command replaces them. */
+export function isSpecialFile(stats: Stats): boolean {
+  return !stats.isFile() && !stats.isDirectory() && !stats.isSymbolicLink()
+}
+
+function leadsToSpecialFile(path: string): boolean {
+  try {
+    return isSpecialFile(statSync(path))
+  } catch {
+    // The path is free, or it is a broken link.
+    return false
   }
 }
 
