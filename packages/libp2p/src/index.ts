@@ -18,6 +18,7 @@ export {
 export { textToMultiaddr, textToPeerId } from './parsers.ts'
 export { privateKeyOf } from './patches/private-key.ts'
 export { withReadBuffer } from './patches/read-buffer.ts'
+export { findRemoteIp } from './patches/remote-ip.ts'
 export type { SharedProtocol } from './patches/shared-listener.ts'
 
 // For further transports and encrypters, which need the same limits.

@@ -271,8 +271,8 @@ export class Transport implements RaftTransport, Rpc, Dialer {
     const connection = this.#connections.inUse(peer)
     if (connection === null) return null
 
-    const { relay, openedBySelf, remoteAddress } = connection
-    return relay === null ? { kind: 'direct', openedBySelf, remoteAddress } : { kind: 'relayed', relay }
+    const { relay, openedBySelf, remoteAddress, remoteIp } = connection
+    return relay === null ? { kind: 'direct', openedBySelf, remoteAddress, remoteIp } : { kind: 'relayed', relay }
   }
 
   /** Calls the listener whenever the connection in use changes, even if the new one has the same route. */

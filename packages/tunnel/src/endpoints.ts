@@ -1,6 +1,7 @@
 /** Makes the TCP connections of tunnels. */
 import type { MultiaddrText } from '@pinset/interface'
 import { type Endpoint as AnyEndpoint, multiaddrToEndpoint } from '@pinset/libp2p'
+import type { Route } from '@pinset/transport'
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 
@@ -9,8 +10,19 @@ export type Endpoint = Pick<AnyEndpoint, 'host' | 'port' | 'family'>
 /** Time limit for one of several addresses of the IPFS node, which is on this machine or near it. */
 const NEAR_MS = 2_000
 
+/**
+ * Where the connection to a member ends. Null unless it is plain TCP.
+ *
+ * The result has an IP address. A name may have several addresses, and its lookup could wait for many seconds: Node.js
+ * runs only a few lookups at a time, and those of absent members may hang.
+ */
+export function routeToEndpoint({ remoteAddress, remoteIp }: Extract<Route, { kind: 'direct' }>): Endpoint | null {
+  const endpoint = endpointOf(remoteAddress)
+  return endpoint === null ? null : { ...endpoint, host: remoteIp ?? endpoint.host }
+}
+
 /** @returns null unless the address is plain TCP. */
-export function endpointOf(address: MultiaddrText): Endpoint | null {
+function endpointOf(address: MultiaddrText): Endpoint | null {
   const endpoint = multiaddrToEndpoint(address)
   return endpoint?.kind === 'tcp' ? endpoint : null
 }

@@ -23,7 +23,7 @@ import { type AddressInfo, createServer, type Server, type Socket } from 'node:n
 import * as z from 'zod'
 
 import type { TunnelContext } from './context.ts'
-import { connectTo, connectToFirst, createSocketPair, endpointOf, nodeEndpoints } from './endpoints.ts'
+import { connectTo, connectToFirst, createSocketPair, nodeEndpoints, routeToEndpoint } from './endpoints.ts'
 import { createTicket, TICKET_BYTES, Tickets, TUNNEL_PREFIX } from './tickets.ts'
 import { Tunnel, type TunnelEnds } from './tunnel.ts'
 import type { Uplink } from './uplink.ts'
@@ -239,7 +239,7 @@ export class Tunnels {
 
   async #connectLeg(tunnel: Tunnel, member: PeerId, ticket: Uint8Array): Promise<void> {
     const route = this.#transport.route(member)
-    const endpoint = route?.kind === 'direct' && route.openedBySelf ? endpointOf(route.remoteAddress) : null
+    const endpoint = route?.kind === 'direct' && route.openedBySelf ? routeToEndpoint(route) : null
     if (endpoint === null) throw new PeerUnreachableError(`${this.#self} has not opened the connection to ${member}`)
 
     const socket = await connectTo(endpoint, tunnel.signal)

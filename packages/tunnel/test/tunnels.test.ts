@@ -1,10 +1,11 @@
 /** Tunnels between real transports. Plain TCP servers and clients stand for the IPFS nodes. */
+import { createHook } from 'node:async_hooks'
 import { createHash, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Server, Socket } from 'node:net'
 import { PassThrough } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { isWindows } from '../../../test/support/tools.ts'
 import { createSendWindowGroup } from '../../transport/src/network/send-window.ts'
@@ -156,6 +157,23 @@ describe('tunnels', () => {
       expect((await buffer(receiver)).equals(bytes)).toBe(true)
     },
   )
+
+  it('need no DNS query, which could wait behind the queries for absent members', async () => {
+    const [home, server] = [await lab.peer('home'), await lab.peer('server')]
+    const named = addressOf(server).replace('/ip4/127.0.0.1/', '/dns4/localhost/')
+    home.transport.setPeers([{ peerId: server.id, addresses: [named] }])
+    await vi.waitUntil(() => home.transport.route(server.id) && server.transport.route(home.id), WAIT)
+    await startNode(server)
+    const entrance = await home.tunnels.entrance(server.id)
+
+    const resources: string[] = []
+    const hook = createHook({ init: (_id, type) => void resources.push(type) }).enable()
+    onTestFinished(() => void hook.disable())
+
+    expect(await echoes(dial(entrance))).toBe(true)
+    expect(resources).toContain('TCPCONNECTWRAP')
+    expect(resources).not.toContain('GETADDRINFOREQWRAP')
+  })
 
   it('close with their connection, although their own connection is still open', async () => {
     const home = await lab.peer('home', { electionTimeoutMs: 5_000 })

@@ -7,7 +7,7 @@ import type { Connection as RawConnection, PrivateKey } from '@libp2p/interface'
 import { isLoopback } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Advise, Logger, MultiaddrText, PeerId, Signer } from '@pinset/interface'
-import { createNode, findFailedIpv6, type Node, textToMultiaddr } from '@pinset/libp2p'
+import { createNode, findFailedIpv6, findRemoteIp, type Node, textToMultiaddr } from '@pinset/libp2p'
 
 import { rankOwnAddresses } from '../addresses.ts'
 import { peerIdOf } from '../keys.ts'
@@ -254,6 +254,7 @@ class Libp2pConnection implements Connection {
   readonly remotePeer: PeerId
   readonly openedBySelf: boolean
   readonly remoteAddress: MultiaddrText
+  readonly remoteIp: string | undefined
   readonly relay: PeerId | null
   readonly raw: RawConnection
   closed = false
@@ -263,6 +264,7 @@ class Libp2pConnection implements Connection {
     this.remotePeer = raw.remotePeer.toString() as PeerId
     this.openedBySelf = raw.direction === 'outbound'
     this.remoteAddress = raw.remoteAddr.toString()
+    this.remoteIp = findRemoteIp(raw)
     this.relay = relayOf(raw)
   }
 

@@ -56,6 +56,8 @@ export interface Connection {
   readonly remotePeer: PeerId
   readonly openedBySelf: boolean
   readonly remoteAddress: MultiaddrText
+  /** The IP address at the other end, if it is known. `remoteAddress` may have a DNS name instead. */
+  readonly remoteIp?: string | undefined
   /** The member that relays this connection. Null if it is direct. */
   readonly relay: PeerId | null
   openStream(protocol: Protocol, signal: AbortSignal): Promise<ByteStream>
@@ -68,7 +70,7 @@ export interface Connection {
 /** How this peer is connected to another peer. */
 export type Route =
   /** Others can dial `remoteAddress` only if `openedBySelf` is true. It ends with `/p2p/<peer id>`. */
-  | { readonly kind: 'direct'; readonly openedBySelf: boolean; readonly remoteAddress: MultiaddrText }
+  | ({ readonly kind: 'direct' } & Pick<Connection, 'openedBySelf' | 'remoteAddress' | 'remoteIp'>)
   /** Both peers have a direct connection to the member `relay`. */
   | { readonly kind: 'relayed'; readonly relay: PeerId }
 
