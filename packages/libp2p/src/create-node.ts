@@ -1,8 +1,17 @@
-import type { ConnectionGater, Libp2p, MultiaddrConnection, PeerId, PrivateKey, ServiceMap } from '@libp2p/interface'
+import type {
+  ConnectionGater,
+  Libp2p,
+  MultiaddrConnection,
+  PeerId,
+  PrivateKey,
+  ServiceMap,
+  Upgrader,
+} from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p, type Libp2pOptions, type ServiceFactoryMap } from 'libp2p'
 
+import { limitUnsentBytes } from './connection-limits.ts'
 import { createEncrypter, createMuxer, type MuxerInit } from './encrypter-and-muxer.ts'
 import { multiaddrToEndpoint } from './endpoint.ts'
 import { PatchMismatchError } from './patches/mismatch.ts'
@@ -109,22 +118,34 @@ export async function createNode<Services extends ServiceMap>(init: NodeInit<Ser
     connectionManager: { ...init.connectionManager, maxIncomingPendingConnections: Number.POSITIVE_INFINITY },
     // The monitor closes healthy connections whose pings wait behind other data.
     connectionMonitor: { enabled: false },
-    services: { ...init.services, network },
+    services: { ...init.services, network, dials: ({ upgrader }: Components) => watchDials(upgrader, init.onDialed) },
   })
 
   node.addEventListener('connection:open', ({ detail }) => pending.succeeded(detail.remoteAddr.toString()))
   return node
 }
 
+/** Sees each outbound connection before its handshake. The gater would miss addresses without a peer id. */
+function watchDials(upgrader: Upgrader, onDialed: NodeInit['onDialed']): void {
+  const upgrade = upgrader.upgradeOutbound.bind(upgrader)
+  upgrader.upgradeOutbound = (connection, options) => {
+    limitNegotiation(connection)
+    onDialed?.(connection.remoteAddr)
+    return upgrade(connection, options)
+  }
+}
+
 /**
- * The gater is the only hook that sees each connection before its handshake. So it mostly adds limits and listeners.
+ * The gater is the only hook that sees the connections below the encryption. So it mostly adds limits and listeners.
  */
 function createGater(
-  { idleTimeoutMs, onData, onDialed }: Omit<NodeInit, 'services'>,
+  { idleTimeoutMs, onData }: Omit<NodeInit, 'services'>,
   pending: PendingConnections,
   ownAddresses: () => readonly Multiaddr[],
 ): ConnectionGater {
   const watch = (peer: PeerId, connection: MultiaddrConnection): false => {
+    limitUnsentBytes(connection)
+
     // QUIC has its own idle timeout, and its pings are not visible here.
     const isQuic = multiaddrToEndpoint(connection.remoteAddr)?.kind === 'quic'
     if (idleTimeoutMs !== undefined && !isQuic) abortWhenIdle(connection, idleTimeoutMs)
@@ -140,11 +161,6 @@ function createGater(
       limitNegotiation(connection)
       // A relay has a limit of its own, and several circuits can have the same address.
       if (!connection.remoteAddr.toString().includes('/p2p-circuit')) pending.add(connection)
-      return false
-    },
-    denyOutboundConnection: (_peer, connection) => {
-      limitNegotiation(connection)
-      onDialed?.(connection.remoteAddr)
       return false
     },
     denyInboundUpgradedConnection: watch,

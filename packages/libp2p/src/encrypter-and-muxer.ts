@@ -4,6 +4,7 @@ import { noise } from '@libp2p/noise'
 import { yamux } from '@libp2p/yamux'
 import { createHash } from 'node:crypto'
 
+import { limitFailedStreams, limitQueuedFrames, limitUnsentBytes } from './connection-limits.ts'
 import { endNegotiation, limitNegotiation } from './patches/read-limits.ts'
 import { awaitLengthsQuietly } from './patches/small-messages.ts'
 
@@ -60,7 +61,7 @@ export function limitHandshake(encrypter: ConnectionEncrypter): ConnectionEncryp
 /** Two pings fit into the two minutes after which TCP connections and tunnels close without traffic. */
 const PING_PAUSE_MS = 45_000
 
-/** Yamux, with a read limit for the negotiation of each stream, whichever side opens it. */
+/** Yamux, with limits for its connection, and a read limit for the negotiation of each stream in both directions. */
 export function createMuxer({ streamWindowBytes, maxStreamBytes }: MuxerInit = {}): StreamMuxerFactory {
   const window = streamWindowBytes !== undefined && {
     initialStreamWindowSize: streamWindowBytes,
@@ -71,6 +72,9 @@ export function createMuxer({ streamWindowBytes, maxStreamBytes }: MuxerInit = {
   const createStreamMuxer = factory.createStreamMuxer.bind(factory)
   factory.createStreamMuxer = (connection) => {
     endNegotiation(connection)
+    limitUnsentBytes(connection)
+    limitQueuedFrames(connection)
+    const watchForFailure = limitFailedStreams(connection)
 
     const muxer = createStreamMuxer(connection)
     const onRemoteStream = muxer.onRemoteStream.bind(muxer)
@@ -78,6 +82,7 @@ export function createMuxer({ streamWindowBytes, maxStreamBytes }: MuxerInit = {
 
     muxer.onRemoteStream = (stream) => {
       limitNegotiation(stream, maxStreamBytes)
+      watchForFailure(stream)
       onRemoteStream(stream)
     }
     muxer.createStream = async (options) => {

@@ -1,12 +1,14 @@
-import type { Connection, Stream, StreamMuxer } from '@libp2p/interface'
+import type { Connection, MessageStream, Stream, StreamMuxer } from '@libp2p/interface'
 import { noise } from '@libp2p/noise'
 import { tcp } from '@libp2p/tcp'
+import { multiaddrConnectionPair } from '@libp2p/utils'
 import { yamux } from '@libp2p/yamux'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 import { once } from 'node:events'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
+import { createMuxer } from '../src/encrypter-and-muxer.ts'
 import { createNode, type Node, type NodeInit } from '../src/index.ts'
 import { stallingProxy } from './tcp-proxy.ts'
 
@@ -84,5 +86,64 @@ describe('createNode', () => {
     stream.send(Buffer.from('!'))
     await once(stream, 'close')
     expect(stream.status).toBe('reset')
+  })
+
+  it('closes a connection whose streams keep failing, but not one whose streams work', async () => {
+    const [server, client] = [await start(), await start()]
+    await server.handle(PROTOCOL, (stream) => stream.close())
+    const connection = await client.dial(server.getMultiaddrs())
+    const openStreams = async (protocol: string): Promise<void> => {
+      for (let count = 0; count < 1_100; count += 10) {
+        const open = async (): Promise<void> => await (await connection.newStream(protocol)).close()
+        await Promise.allSettled(Array.from({ length: 10 }, open))
+      }
+    }
+
+    await openStreams(PROTOCOL)
+    expect(connection.status).toBe('open')
+
+    await openStreams('/unknown/1')
+    expect(connection.status).not.toBe('open')
+  })
+
+  it('limits the unsent bytes of a connection', async () => {
+    const [server, client] = [await start(), await start()]
+    const { maConn } = (await client.dial(server.getMultiaddrs())) as Connection & { readonly maConn: MessageStream }
+    maConn.writableNeedsDrain = true
+
+    maConn.send(new Uint8Array(16 << 20))
+    expect(maConn.status).toBe('open')
+    maConn.send(new Uint8Array(32 << 20))
+    expect(maConn.status).toBe('aborted')
+  })
+
+  it.each(['with', 'without'])('reports a dial to an address %s a peer id', async (kind) => {
+    const dialed: string[] = []
+    const [server, client] = [await start(), await start({ onDialed: (address) => dialed.push(String(address)) })]
+    const [address = ''] = (kind === 'with' ? server.getMultiaddrs() : server.services.network.addresses()).map(String)
+    await client.dial(multiaddr(address))
+    expect(dialed).toEqual([address])
+  })
+})
+
+describe('createMuxer', () => {
+  it('limits the frames that wait for a slow connection, and forgets those that were sent', async () => {
+    const [connection] = multiaddrConnectionPair()
+    const muxer = createMuxer().createStreamMuxer(connection)
+    onTestFinished(() => muxer.abort(new Error('the test has ended')))
+    const queueFrames = (count: number): void => {
+      connection.writableNeedsDrain = true
+      for (let at = 0; at < count && connection.status === 'open'; at += 1) connection.send(Uint8Array.of(0))
+    }
+
+    for (let round = 0; round < 3; round += 1) {
+      queueFrames(10_000)
+      connection.safeDispatchEvent('drain')
+      await once(connection, 'idle')
+    }
+    expect(connection.status).toBe('open')
+
+    queueFrames(20_000)
+    expect(connection.status).toBe('aborted')
   })
 })

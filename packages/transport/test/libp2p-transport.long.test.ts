@@ -6,8 +6,8 @@ import { fileURLToPath } from 'node:url'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
 import { helloFrame } from '../src/codec/hello-codec.ts'
-import { createTransport, DEFAULT_LIMITS, generatePrivateKey, generateSecret } from '../src/index.ts'
-import { listenFailure } from '../src/network/dial-failure.ts'
+import { createTransport, DEFAULT_LIMITS, generatePrivateKey, generateSecret, peerAt } from '../src/index.ts'
+import { findOtherPeers, listenFailure } from '../src/network/dial-failure.ts'
 import { createLibp2pNetwork } from '../src/network/libp2p-network.ts'
 import type { Connection, Network, Protocol } from '../src/network/network.ts'
 import { addressOf, introduce, Lab } from './conformance/lab.ts'
@@ -98,6 +98,18 @@ describe('the libp2p transport', () => {
     const failure = await toFailure(a.transport.call(c.id, ping, null))
     expect(failure.message).toContain(`the peer at ${atB} is ${b.id}, not ${c.id}`)
     expect(failure.message).toContain(`nobody listens at ${atC}`)
+  })
+
+  it.each(['peer id', 'identity key'])('finds the other peer in an error of noise that says "%s"', (words) => {
+    const cause = new Error(`Payload identity key bob does not match expected remote ${words} alice`)
+    expect(findOtherPeers(new Error('the dial has failed', { cause }))).toEqual(['bob'])
+  })
+
+  it('peerAt() says that a program closes the connection, although the address has no peer id', async () => {
+    await using server = createServer((socket) => socket.once('data', () => socket.resetAndDestroy()))
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    const address = `/ip4/127.0.0.1/tcp/${(server.address() as AddressInfo).port}`
+    await expect(peerAt(address, generateSecret())).rejects.toThrow('closed the connection at once')
   })
 
   it('does not dial itself when another peer gives an address that is its own', async () => {

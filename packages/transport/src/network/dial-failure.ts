@@ -13,7 +13,8 @@ import { textToMultiaddr } from '@pinset/libp2p'
 
 import { isLocal } from '../multiaddrs.ts'
 
-const OTHER_PEER = /(\S+) does not match expected remote peer id/i
+/** A program that brings its own node may have an older noise, which says "identity key". */
+const OTHER_PEER = /(\S+) does not match expected remote (?:peer id|identity key)/i
 
 /** An address at which the peer was not found. */
 export interface FailedAddress {
