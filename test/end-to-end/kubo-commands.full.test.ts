@@ -287,7 +287,7 @@ describe.skipIf(!hasKubo)('the IPFS proxy', () => {
 
   it.each(NODES)('with %s, refuses to sort a list by size if it is a stream, or has no sizes', async (node) => {
     for (const option of ['stream=true', 'size=false']) {
-      expect((await post(urls[node], `ls?arg=$ALBUM&sort-size&${option}`)).text).toContain('sort-size needs')
+      expect((await post(urls[node], `ls?arg=$ALBUM&sort-size&${option}`)).text).toContain('sort-size does not work')
     }
   })
 

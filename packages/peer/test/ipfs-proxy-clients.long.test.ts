@@ -219,7 +219,12 @@ describe.skipIf(!hasKubo)('beside Kubo', () => {
 
   it('ignores the options of newer clients that only format the output', async () => {
     const cid = await expectSameAdd('wrap-with-directory=true', [{ path: 'a', content: 'one' }])
-    await expectSame(`ls?arg=${cid}&human=true&sort-size=true`)
+    await expectSame(`ls?arg=${cid}&human=true`)
+  })
+
+  it('sorts a list by size, and equal sizes by name', async () => {
+    const files = Object.entries({ a: '1', b: 'two', c: 'six' }).map(([path, content]) => ({ path, content }))
+    await expectSame(`ls?arg=${await expectSameAdd('wrap-with-directory=true', files)}&sort-size=true`)
   })
 
   it('takes the other forms of a path', async () => {

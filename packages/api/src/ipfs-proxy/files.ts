@@ -87,7 +87,7 @@ type ListedLink = { readonly Name: string; readonly Size: number } & Readonly<Re
 async function ls(read: Read<'ls'>): Promise<ApiResponse> {
   const { size, sortSize = false, stream } = read.query
   if (sortSize && (stream === true || size === false)) {
-    throw new InvalidRequestError('the option sort-size needs the whole list with its sizes; leave out stream and size')
+    throw new InvalidRequestError('the option sort-size does not work with stream or size=false; leave one out')
   }
 
   async function* lines(): AsyncGenerator {
@@ -104,7 +104,8 @@ async function ls(read: Read<'ls'>): Promise<ApiResponse> {
     for await (const link of listLinks(read, Hash)) {
       count += 1
       if (count > MAX_SORTED_LINKS) {
-        throw new DagLimitError(`a sorted list can have ${MAX_SORTED_LINKS} entries; add the option stream`)
+        const advice = sortSize ? 'use the option stream instead of sort-size' : 'add the option stream'
+        throw new DagLimitError(`a sorted list can have ${MAX_SORTED_LINKS} entries; ${advice}`)
       }
       links.push({ link, name: Buffer.from(link.Name) })
     }
