@@ -12,7 +12,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync 
 import { basename, delimiter, dirname, join, normalize } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-const MINIMUM_NODE_MAJOR = 26
+const MINIMUM_NODE = '26.15'
 /** The build reads these files, and the packages. */
 const BUILD_SETTINGS = [
   'tsconfig.json',
@@ -97,9 +97,9 @@ function installWhenNeeded() {
 function checkNode() {
   if (spawnSync(ownNode, ['--version']).status === 0) return
   for (const file of [ownNode, join(bin, 'node')]) rmSync(file, { force: true })
-  if (Number.parseInt(process.versions.node, 10) >= MINIMUM_NODE_MAJOR) return
+  if (process.versions.node.localeCompare(MINIMUM_NODE, 'en', { numeric: true }) >= 0) return
   fail(
-    `the project's own Node is missing, or does not run on this system. Install Node ${MINIMUM_NODE_MAJOR} or newer. ` +
+    `the project's own Node is missing, or does not run on this system. Install Node ${MINIMUM_NODE} or newer. ` +
       'Or run `npm ci`, and allow the install script of the dev dependency "node".',
   )
 }
