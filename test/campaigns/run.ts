@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 
-const SOURCES = ['-C', 'pinset-source', '--disable-warning=ExperimentalWarning']
+const SOURCES = ['-C', 'pinset-source']
 const BUILT_PACKAGES: string[] = []
 
 /** The options of Node.js for each campaign. */

@@ -39,9 +39,12 @@ describe('the addresses of a provider', () => {
     ])
   })
 
-  it('include the other addresses if the resolver refuses a name', async () => {
-    expect(await check(['/dnsaddr/a\0b.invalid', '/ip6/3fff::a/tcp/1'])).toEqual(['/ip6/3fff::a/tcp/1'])
-  })
+  it.each(['/dnsaddr/a\0b.invalid', '/dns4/a\0b.invalid/tcp/1'])(
+    'include the others if the resolver refuses %j',
+    async (address) => {
+      expect(await check([address, '/ip6/3fff::a/tcp/1'])).toEqual(['/ip6/3fff::a/tcp/1'])
+    },
+  )
 
   it('do not include plain HTTP, relays or nonsense', async () => {
     const relayed = `/ip6/3fff::a/tcp/1/p2p/${NOBODY}/p2p-circuit`

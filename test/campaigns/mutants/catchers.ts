@@ -36,7 +36,7 @@ export interface Catcher {
 const SUITE_MS = 300_000
 const SEED_MS = 120_000
 
-const NODE_OPTIONS = '-C pinset-source --disable-warning=ExperimentalWarning'
+const NODE_OPTIONS = '-C pinset-source'
 
 /** These errors mean that the code of the mutant is wrong. */
 const TYPING_ERRORS = ['SyntaxError', 'ReferenceError', ' is not defined']

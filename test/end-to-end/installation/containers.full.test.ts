@@ -101,9 +101,9 @@ function saveVolume(volume: string): string {
   return `podman volume create olddisk && cp -a "${folderOf(volume)}/." "${folderOf('olddisk')}"`
 }
 
-/** Waits until each pin has all its copies, with the right hashes. */
+/** Waits until each pin has enough copies with the right hashes. */
 async function waitForCopies(container: string): Promise<void> {
-  await until('all copies are sound', () => shell(`podman exec ${container} pinset verify --content`), PATIENCE)
+  await until('enough copies are sound', () => shell(`podman exec ${container} pinset verify --content`), PATIENCE)
 }
 
 /** `verify` succeeds with two copies. A test that keeps only one volume needs the copies of all three peers. */

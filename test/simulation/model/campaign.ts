@@ -100,7 +100,7 @@ export function describeFailure(result: SeedResult): string {
 async function startSeedProcess(): Promise<AsyncDisposable & { run(job: Job): Promise<SeedResult> }> {
   const folder = await mkdtemp(join(chooseDisk(), 'pinset-model-'))
   const child = fork(join(import.meta.dirname, 'seed-process.ts'), {
-    execArgv: ['-C', 'pinset-source', '--disable-warning=ExperimentalWarning', ...HEAP_FLAGS],
+    execArgv: ['-C', 'pinset-source', ...HEAP_FLAGS],
     env: { NODE_COMPILE_CACHE: COMPILE_CACHE, ...process.env, TMPDIR: folder },
   })
   const exited = once(child, 'exit')

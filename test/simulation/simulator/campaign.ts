@@ -38,7 +38,7 @@ export interface CampaignInit {
 const tasksPerThread = 2
 
 /** Type stripping, and the packages' sources without a build. */
-const execArgv = ['-C', 'pinset-source', '--disable-warning=ExperimentalWarning']
+const execArgv = ['-C', 'pinset-source']
 
 export async function runCampaign(init: CampaignInit): Promise<Tally> {
   const campaign = new Campaign(init)

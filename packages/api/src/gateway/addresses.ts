@@ -162,9 +162,11 @@ export function uriHeader({ cid, name, names, url }: Target): ResponseHeaders {
 export function pathHeader(target: Target): ResponseHeaders {
   const url = target.origin === 'signed' ? `/ipfs/${target.cid.toString()}/${belowRoot(target)}` : target.url
   const path = attempt(() => decodeURIComponent(url))
+  if (path === undefined || !/^[ -~]+$/u.test(path)) return {}
+
   // Clients would take a decoded slash for a separator, and would drop a final space.
-  const fitsHeader = path !== undefined && !/%2f/iu.test(url) && /^[ -~]*[!-~]$/u.test(path)
-  return fitsHeader ? { 'x-ipfs-path': path } : {}
+  const isAmbiguous = /%2f/iu.test(url) || path.endsWith(' ')
+  return isAmbiguous ? {} : { 'x-ipfs-path': path }
 }
 
 /** Browsers send `ipfs://` addresses to their protocol handler in the option `uri`. */

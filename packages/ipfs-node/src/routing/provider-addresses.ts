@@ -54,7 +54,7 @@ async function resolve(endpoint: Endpoint, signal: AbortSignal): Promise<Endpoin
   const { host, family } = endpoint
   if (isIP(host) !== 0) return [{ ...endpoint, family: isIP(host) as 4 | 6 }]
 
-  const search = lookups(() => (signal.aborted ? [] : lookup(host, { family, all: true }).catch(() => [])))
+  const search = lookups(() => (signal.aborted ? [] : lookup(host, { family, all: true })))
   const found = await raceSignal(search, signal).catch(() => [])
   return ([4, 6] as const).flatMap((version) => {
     const ip = found.find((each) => each.family === version)
@@ -70,7 +70,7 @@ async function expandDnsaddr(id: string, given: readonly string[], signal: Abort
     const name = addresses[at]?.split('/')[2]
     if (name === undefined) break
 
-    // For some invalid names, Node.js throws instead of rejecting.
+    // For a name with a null byte, Node.js throws instead of rejecting.
     const search = Promise.try(() => resolveTxt(`_dnsaddr.${name}`)).catch(() => [])
     const found = (await raceSignal(search, signal).catch(() => []))
       .map((parts) => parts.join('').replace(/^dnsaddr=/, ''))
