@@ -213,6 +213,17 @@ describe('commands/init.ts and commands/start.ts', () => {
     expect(seen).toMatchObject([{ mode: { kind: 'list' } }, { mode: { kind: 'join', token: 'pinset1token' } }])
   })
 
+  it('up refuses an invitation for a removed peer, but its container may start again with the old one', async () => {
+    const startPeer = (): Promise<never> => Promise.reject(new Error('far enough'))
+    const peer = { ...recordingInit().peer, hasPeer: async () => true, startPeer }
+    await writeFile(join(directory, 'removed'), '')
+    const up = ['up', '--foreground', '--data', directory]
+
+    expect((await runCommand([...up, 'pinset1new'], { peer })).stderr).toMatch(/out of its cluster.*add --force/u)
+    expect((await runCommand([...up, 'pinset1new', '--force'], { peer })).stderr).toContain('far enough')
+    expect((await runCommand(up, { peer, env: { PINSET_JOIN: 'pinset1old' } })).stderr).toContain('far enough')
+  })
+
   it('init --secret reads the secret from a file or from standard input', async () => {
     const { seen, peer } = recordingInit()
     await writeFile(join(directory, 'cluster.key'), 'the secret\n')

@@ -83,6 +83,13 @@ async function up(context: Context, given: string | undefined, flags: UpFlags): 
     throw new CommandError('give an invitation or --peers, not both')
   }
 
+  // A container has its first invitation in a variable for ever. It must start, so that a member can add it again.
+  if (given !== undefined && flags.force !== true && existsSync(join(directory, 'removed'))) {
+    throw new CommandError(
+      `the peer in ${directory} is out of its cluster, and cannot use an invitation; nothing was changed. To join as a new peer, add --force`,
+    )
+  }
+
   const { peers, secret = '' } = flags
   const startOptions = peers === undefined ? [] : ['--peers', peers, '--secret', resolve(secret)]
   const isForeground = flags.foreground === true || isContainer
