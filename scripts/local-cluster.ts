@@ -384,7 +384,7 @@ function whatToTry(first: RunningPeer, [second, third]: readonly RunningPeer[]):
     `Web page: ${first.api}`,
     `As an administrator: ${signInUrl(directoryOf(first.name))}`,
     '',
-    'Or try, in another terminal:',
+    'Or try, in another terminal in this folder:',
     '',
     // The commands find the token in the data directory, unless PINSET_API names a peer.
     ...(process.env['PINSET_API'] ? [isWindows ? '  $env:PINSET_API=$null' : '  unset PINSET_API'] : []),

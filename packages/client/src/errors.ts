@@ -94,7 +94,7 @@ function adviceFor(code: string, url: string): string | null {
   if (code !== 'ECONNREFUSED') return null
   return isLoopback(new URL(url).hostname)
     ? 'no peer runs there; start its container, or run `pinset up` there, with an invitation if you have a cluster'
-    : 'unless its setting api.listen says otherwise, a peer answers only programs on its own machine; open a tunnel with `ssh -L 9094:127.0.0.1:9094 HOST` and use http://127.0.0.1:9094'
+    : 'if that peer or its container is starting, try again. Without the setting api.listen, a peer answers only programs on its own machine; then open a tunnel with `ssh -L 9094:127.0.0.1:9094 HOST` and use http://127.0.0.1:9094'
 }
 
 /** Explains an error of `fetch`: which API, why, and whether the request was sent. */

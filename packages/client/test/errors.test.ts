@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest'
 import { cidOf } from '../../../test/support/peers/index.ts'
 import { fail, failAfter, hang } from '../../../test/support/peers/overrides.ts'
 import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
+import { explainUnreachable } from '../src/errors.ts'
 import {
   ApiError,
   ApiUnreachableError,
@@ -110,6 +111,11 @@ describe('errors.ts', () => {
       )
       await expect(broken.pin(await cidOf('a'))).rejects.toMatchObject({ mayHaveTakenEffect: true })
     })
+  })
+
+  it('the error for another machine that refuses the connection begins with a peer that is starting', () => {
+    const refused = Object.assign(new Error('refused'), { code: 'ECONNREFUSED' })
+    expect(explainUnreachable('http://alice:9094', refused, false).message).toContain('(ECONNREFUSED): if that peer')
   })
 
   it('the error names an API that does not run, and says that nothing has changed', async () => {
