@@ -1,14 +1,17 @@
-import type { Libp2p, PeerId } from '@libp2p/interface'
+import type { Connection, Libp2p, MessageStream, PeerId } from '@libp2p/interface'
 import { cidOf } from '@pinset/dag'
 import { silentLogger } from '@pinset/interface'
+import { createNode, textToMultiaddr } from '@pinset/libp2p'
+import { sumBy } from '@pinset/model'
 import * as lengthPrefixed from 'it-length-prefixed'
 import { CID } from 'multiformats/cid'
 import type { Uint8ArrayList } from 'uint8arraylist'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 
+import { slowProxy } from '../../libp2p/test/tcp-proxy.ts'
 import { cidPrefix } from '../src/bitswap/keys.ts'
 import { bitswapMessage } from '../src/bitswap/messages.ts'
-import { RemotePeer, WANT_BLOCK, WANT_HAVE } from '../src/bitswap/remote-peer.ts'
+import { PROTOCOL, RemotePeer, WANT_BLOCK, WANT_HAVE } from '../src/bitswap/remote-peer.ts'
 import { until } from './test-nodes.ts'
 
 const ROUNDS = 50
@@ -22,7 +25,13 @@ it('stops reading blocks for a node that does not read the responses', async () 
       lookUps += 1
     },
   }
-  const stream = { status: 'open', send: () => false, onDrain: () => new Promise(() => {}), abort() {} }
+  const stream = {
+    status: 'open',
+    writableNeedsDrain: true,
+    send: () => false,
+    onDrain: () => new Promise(() => {}),
+    abort() {},
+  }
   const connection = { status: 'open', newStream: async () => stream }
   const libp2p = { getConnections: () => [connection] } as unknown as Libp2p
   const access = { isMember: () => true, isPublic: () => true }
@@ -42,6 +51,44 @@ it('stops reading blocks for a node that does not read the responses', async () 
   }
   peer.close()
   expect(lookUps).toBeLessThan(10_000)
+})
+
+it('keeps few unsent bytes for a node on a slow line, although its window is as large as that of Kubo', async () => {
+  const streamWindowBytes = 16 << 20
+  const sender = await createNode({ listen: ['/ip4/127.0.0.1/tcp/0'], streamWindowBytes })
+  const receiver = await createNode({ listen: [], streamWindowBytes })
+  for (const node of [sender, receiver]) {
+    onTestFinished(() => node.stop())
+    await node.start()
+  }
+  await receiver.dial(textToMultiaddr(await slowProxy(String(sender.getMultiaddrs()[0]))))
+  await until(() => sender.getConnections().length > 0)
+  const connection = sender.getConnections()[0] as Connection & { readonly maConn: MessageStream }
+
+  let receivedBytes = 0
+  let mostUnsentBytes = 0
+  await receiver.handle(PROTOCOL, (stream) => {
+    stream.addEventListener('message', ({ data }) => {
+      receivedBytes += data.byteLength
+      const unsentBytes = sumBy([connection.maConn, ...connection.streams], (each) => each.writeBufferLength)
+      mostUnsentBytes = Math.max(mostUnsentBytes, unsentBytes)
+    })
+  })
+
+  const block = new Uint8Array(1 << 20)
+  const store = { get: async () => block, size: () => block.length }
+  const access = { isMember: () => false, isPublic: () => true }
+  const peer = new RemotePeer({ libp2p: sender, store, access, logger: silentLogger }, receiver.peerId)
+  onTestFinished(() => peer.close())
+  peer.useNewestConnection()
+  const cids = Array.from({ length: 32 }, (_, n) => cidOf(Buffer.from(`${n}`), 'raw', 'sha2-256', 1))
+  peer.receive(
+    cids.map((cid) => ({ cid, priority: 1, isCancelled: false, kind: WANT_BLOCK, sendDontHave: true })),
+    false,
+  )
+
+  await until(() => receivedBytes >= cids.length * block.length)
+  expect(mostUnsentBytes).toBeLessThan(256 << 10)
 })
 
 describe('CIDs with the same hash', () => {

@@ -1,7 +1,7 @@
 /** Limits the memory and the CPU time that one connection can take. libp2p has no such limits by default. */
 import type { MessageStream, Stream } from '@libp2p/interface'
 
-/** Twice the largest stream window of Kubo. */
+/** Our senders obey backpressure, and stay far below this limit. */
 const MAX_UNSENT_BYTES = 32 << 20
 /** A frame takes much more memory than its bytes. Yamux allows 1,000 streams, and each queues only a few frames. */
 const MAX_QUEUED_FRAMES = 16_384
@@ -14,7 +14,7 @@ export function limitUnsentBytes(connection: MessageStream): void {
   connection.maxWriteBufferLength = MAX_UNSENT_BYTES
 }
 
-/** Aborts the connection of a muxer when too many frames wait to be sent. */
+/** Aborts the connection of a muxer when too many frames were queued since its buffer was last empty. */
 export function limitQueuedFrames(connection: MessageStream): void {
   const send = connection.send.bind(connection)
   let queuedFrames = 0

@@ -118,7 +118,13 @@ export async function createNode<Services extends ServiceMap>(init: NodeInit<Ser
     connectionManager: { ...init.connectionManager, maxIncomingPendingConnections: Number.POSITIVE_INFINITY },
     // The monitor closes healthy connections whose pings wait behind other data.
     connectionMonitor: { enabled: false },
-    services: { ...init.services, network, dials: ({ upgrader }: Components) => watchDials(upgrader, init.onDialed) },
+    services: {
+      ...init.services,
+      network: (components: Components) => {
+        watchDials(components.upgrader, init.onDialed)
+        return createNetwork(components)
+      },
+    },
   })
 
   node.addEventListener('connection:open', ({ detail }) => pending.succeeded(detail.remoteAddr.toString()))
@@ -135,9 +141,7 @@ function watchDials(upgrader: Upgrader, onDialed: NodeInit['onDialed']): void {
   }
 }
 
-/**
- * The gater is the only hook that sees the connections below the encryption. So it mostly adds limits and listeners.
- */
+/** The gater sees the connections below the encryption. So it mostly adds limits and listeners to them. */
 function createGater(
   { idleTimeoutMs, onData }: Omit<NodeInit, 'services'>,
   pending: PendingConnections,
@@ -168,7 +172,7 @@ function createGater(
   }
 }
 
-const network: ServiceFactoryMap<{ network: Network }>['network'] = (components) => {
+function createNetwork(components: Components): Network {
   // If this were a copy of the map that libp2p uses, an old secret would stay valid.
   const encrypters = components.upgrader.getConnectionEncrypters()
   if (encrypters !== components.upgrader.getConnectionEncrypters()) {

@@ -37,3 +37,29 @@ export async function stallingProxy(address: string, maxBytes: number): Promise<
   const own = (server.address() as AddressInfo).port
   return { address: address.replace(`/tcp/${port}`, `/tcp/${own}`), stalled: stalled.promise }
 }
+
+/** Forwards connections to a node like a slow line: it takes 16 KiB from the node in each turn of the event loop. */
+export async function slowProxy(address: string): Promise<string> {
+  const [, port = ''] = /\/tcp\/(\d+)/u.exec(address) ?? []
+  const sockets: Socket[] = []
+  const server = createServer((client) => {
+    const callback = (length: number, buffer: Uint8Array): false => {
+      client.write(Buffer.from(buffer.subarray(0, length)))
+      setImmediate(() => node.resume())
+      return false
+    }
+    const node = connect({
+      port: Number(port),
+      host: '127.0.0.1',
+      onread: { buffer: Buffer.alloc(16 << 10), callback },
+    })
+    for (const socket of [client, node]) sockets.push(socket.on('error', () => {}))
+    client.pipe(node)
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => {
+    server.close()
+    for (const socket of sockets) socket.destroy()
+  })
+  return address.replace(`/tcp/${port}`, `/tcp/${(server.address() as AddressInfo).port}`)
+}

@@ -34,6 +34,11 @@ const MAX_QUEUED_BYTES = 4 << 20
 const MAX_MESSAGE_BYTES = 1 << 20
 /** The same under an upload limit. The receiver can use a block only when its whole message has arrived. */
 const MAX_LIMITED_MESSAGE_BYTES = 64 << 10
+/**
+ * A stream reports a drain whenever its socket has taken 64 KiB or more, even if further bytes wait. Larger writes
+ * would pile up in the buffers of libp2p.
+ */
+const MAX_WRITE_BYTES = 63 << 10
 const MAX_PRESENCES = 4096
 const MAX_REQUESTS = 4096
 const MAX_MISSING = 1024
@@ -42,7 +47,7 @@ const MAX_ENTRIES = 1024
 /** If a peer only asks whether a block is here, a block up to this size is sent at once. */
 const SMALL_BLOCK_BYTES = 1024
 const OPEN_TIMEOUT_MS = 30_000
-/** Long enough to send 1 MiB over a slow line. */
+/** Time limit for one write. The buffer of the system may have to lose 1 MiB first, over a slow line. */
 const SEND_TIMEOUT_MS = 300_000
 
 /**
@@ -311,8 +316,11 @@ export class RemotePeer {
     }
 
     const stream = this.#stream
-    const send = async (bytes: Parameters<Stream['send']>[0]): Promise<void> => {
-      if (!stream.send(bytes)) await stream.onDrain({ signal: limit(SEND_TIMEOUT_MS) })
+    const send = async (bytes: Uint8ArrayList): Promise<void> => {
+      for (let start = 0; start < bytes.byteLength; start += MAX_WRITE_BYTES) {
+        stream.send(bytes.sublist(start, Math.min(start + MAX_WRITE_BYTES, bytes.byteLength)))
+        while (stream.writableNeedsDrain) await stream.onDrain({ signal: limit(SEND_TIMEOUT_MS) })
+      }
     }
 
     const frame = lengthPrefixed.encode.single(encodeMessage(message))
