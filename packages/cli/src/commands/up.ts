@@ -83,10 +83,10 @@ async function up(context: Context, given: string | undefined, flags: UpFlags): 
     throw new CommandError('give an invitation or --peers, not both')
   }
 
-  // A container has its first invitation in a variable for ever. It must start, so that a member can add it again.
+  // Check only the argument: a container keeps its old invitation in PINSET_JOIN, and must still start.
   if (given !== undefined && flags.force !== true && existsSync(join(directory, 'removed'))) {
     throw new CommandError(
-      `the peer in ${directory} is out of its cluster, and cannot use an invitation; nothing was changed. To join as a new peer, add --force`,
+      `the peer in ${directory} is out of its cluster, and cannot use an invitation; nothing was changed. To join as a new peer, stop it if it runs, and add --force`,
     )
   }
 

@@ -56,9 +56,10 @@ export function checkPlace(target: string): void {
     throw new CommandError(`there is no folder ${dirname(target)}; create it first`)
   }
 
-  // /dev/stdout is a link, which leads to a usual file while the output is redirected.
-  if (dirname(resolve(target)) === '/dev' || leadsToSpecialFile(target)) {
-    throw new CommandError(`${target} is a device or a pipe; name a file instead`)
+  if (leadsToSpecialFile(target)) {
+    throw new CommandError(
+      `${target} is a device or a pipe; name a file. \`pinset cat\` and \`pinset state export\` without a file write to standard output`,
+    )
   }
 }
 
@@ -68,6 +69,9 @@ export function isSpecialFile(stats: Stats): boolean {
 }
 
 function leadsToSpecialFile(path: string): boolean {
+  // These links lead to usual files while the streams are redirected.
+  if (/^\/dev\/std(?:in|out|err)$/u.test(resolve(path))) return true
+
   try {
     return isSpecialFile(statSync(path))
   } catch {
