@@ -47,7 +47,7 @@ const MAX_ENTRIES = 1024
 /** If a peer only asks whether a block is here, a block up to this size is sent at once. */
 const SMALL_BLOCK_BYTES = 1024
 const OPEN_TIMEOUT_MS = 30_000
-/** Time limit for one write. The buffer of the system may have to lose 1 MiB first, over a slow line. */
+/** Time limit for one write. It may wait until a slow line has sent 1 MiB from the buffer of the socket. */
 const SEND_TIMEOUT_MS = 300_000
 
 /**
