@@ -1,5 +1,5 @@
 #!/bin/sh
-# @ipld/dag-json 11.0.1 and Kubo 0.43.2. Needs Node.js 22 and Go; the first build takes some minutes.
+# @ipld/dag-json 11.0.1 and Kubo 0.43.2. Needs Node.js 26 and Go; the first build takes some minutes.
 #
 # dag-json should give one value one CID. But Go and JavaScript escape some characters differently, and only Go sorts
 # keys by their bytes in UTF-8. Pinset writes the bytes of the library; see docs/DIVERGENCE.md.

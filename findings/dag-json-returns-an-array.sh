@@ -5,7 +5,7 @@
 # depends on the calls before it, because the encoder reuses a buffer.
 # Pinset converts the result: packages/dag/src/codecs/ipld-codecs.ts.
 #
-# Needs Node.js 22. Output seen:
+# Needs Node.js 26. Output seen:
 #   100 digits: Array
 #   30 digits: bytes
 #   100 digits again: bytes

@@ -1,5 +1,5 @@
 #!/bin/sh
-# @helia/car 6.0.5. Needs Node.js 22 or newer.
+# @helia/car 6.0.5. Needs Node.js 26.
 #
 # `UnixFSExporter` with `offset` and `length` leaves out the data if the file has two levels, and the range is not below its first link. It compares the
 # range with positions that begin at 0 in each block. The export ends without an error. The export also reads all blocks, whether or not its consumer takes them.

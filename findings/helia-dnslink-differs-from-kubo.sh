@@ -4,7 +4,7 @@
 # If a DNSLink points to a path in another domain, the library drops this path without an error, and so names other content.
 # Kubo 0.43.0 gives /site/docs for the second domain (packages/ipfs-connector/test/names.long.test.ts). Pinset has its own resolver.
 #
-# Needs Node.js 22. Output seen:
+# Needs Node.js 26. Output seen:
 #   site.example (/ipfs/bafkqaaa/site): /site
 #   docs.example (/ipns/site.example/docs): /site
 set -eu

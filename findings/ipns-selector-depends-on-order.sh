@@ -4,7 +4,7 @@
 # `ipnsSelector` takes the first of two records with the same sequence number, if they expire in the same millisecond. So two readers of the same records
 # can get different content. Kubo 0.43.0 compares nanoseconds, and then the bytes (packages/ipfs-connector/test/names.long.test.ts). Pinset does the same.
 #
-# Needs Node.js 22. Output seen:
+# Needs Node.js 26. Output seen:
 #   same expiry: a of a,b; b of b,a
 #   b expires 0.5 ms later: a of a,b; b of b,a
 #   b expires 1 ms later: b of a,b; b of b,a

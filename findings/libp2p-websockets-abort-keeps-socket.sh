@@ -1,5 +1,5 @@
 #!/bin/sh
-# @libp2p/websockets 10.1.21 with libp2p 3.3.11. Needs Node.js 22 or newer.
+# @libp2p/websockets 10.1.21 with libp2p 3.3.11. Needs Node.js 26.
 #
 # `abort()` of a dialled connection does not close its WebSocket, so the other node still has the connection. The library closes with the code 1006,
 # which the standard `WebSocket` refuses, and libp2p swallows this error. With TCP, the other node loses the connection at once. So Pinset dials with `ws`.

@@ -4,7 +4,7 @@
 # `Block.links()` takes an ordinary map for a CID if its keys "/" and "bytes" have equal values. It then throws a TypeError,
 # although the block is valid dag-cbor and Kubo 0.43.0 pins it. Pinset has its own walk: packages/dag/src/links.ts.
 #
-# Needs Node.js 22. Output seen:
+# Needs Node.js 26. Output seen:
 #   with the key ".": 0/link
 #   with the key "/": TypeError
 set -eu

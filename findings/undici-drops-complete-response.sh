@@ -1,5 +1,5 @@
 #!/bin/sh
-# undici 8.14.1. Needs Node.js 24.
+# undici 8.14.1. Needs Node.js 26.
 #
 # A server sends a complete response with a length, and then closes the idle connection. If the last bytes have filled the buffer of the body,
 # undici has paused before it marks the response as complete. A late reader then gets an error. So Pinset lifts the pause after the last byte.
