@@ -69,8 +69,8 @@ export function isSpecialFile(stats: Stats): boolean {
 }
 
 function leadsToSpecialFile(path: string): boolean {
-  // These links lead to usual files while the streams are redirected.
-  if (/^\/dev\/std(?:in|out|err)$/u.test(resolve(path))) return true
+  // In /dev, a free name is a disk that is not plugged in, and a link such as /dev/stdout may lead to a usual file.
+  if (dirname(resolve(path)) === '/dev') return lstatSync(path, { throwIfNoEntry: false })?.isDirectory() !== true
 
   try {
     return isSpecialFile(statSync(path))
