@@ -6,7 +6,7 @@ import { sumBy } from '@pinset/model'
 import * as lengthPrefixed from 'it-length-prefixed'
 import { CID } from 'multiformats/cid'
 import type { Uint8ArrayList } from 'uint8arraylist'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { slowProxy } from '../../libp2p/test/tcp-proxy.ts'
 import { cidPrefix } from '../src/bitswap/keys.ts'
@@ -53,42 +53,83 @@ it('stops reading blocks for a node that does not read the responses', async () 
   expect(lookUps).toBeLessThan(10_000)
 })
 
-it('keeps few unsent bytes for a node on a slow line, although its window is as large as that of Kubo', async () => {
-  const streamWindowBytes = 16 << 20
-  const sender = await createNode({ listen: ['/ip4/127.0.0.1/tcp/0'], streamWindowBytes })
-  const receiver = await createNode({ listen: [], streamWindowBytes })
-  for (const node of [sender, receiver]) {
-    onTestFinished(() => node.stop())
-    await node.start()
-  }
-  await receiver.dial(textToMultiaddr(await slowProxy(String(sender.getMultiaddrs()[0]))))
-  await until(() => sender.getConnections().length > 0)
-  const connection = sender.getConnections()[0] as Connection & { readonly maConn: MessageStream }
+describe('a node on a slow line', () => {
+  const block = new Uint8Array(1 << 20)
 
-  let receivedBytes = 0
-  let mostUnsentBytes = 0
-  await receiver.handle(PROTOCOL, (stream) => {
-    stream.addEventListener('message', ({ data }) => {
-      receivedBytes += data.byteLength
-      const unsentBytes = sumBy([connection.maConn, ...connection.streams], (each) => each.writeBufferLength)
-      mostUnsentBytes = Math.max(mostUnsentBytes, unsentBytes)
+  /** The receiver begins with a window as large as that of Kubo, so only the line holds the sender back. */
+  async function connectSlowly() {
+    const streamWindowBytes = 16 << 20
+    const sender = await createNode({ listen: ['/ip4/127.0.0.1/tcp/0'], streamWindowBytes })
+    const receiver = await createNode({ listen: [], streamWindowBytes })
+    for (const node of [sender, receiver]) {
+      onTestFinished(() => node.stop())
+      await node.start()
+    }
+    await receiver.dial(textToMultiaddr(await slowProxy(String(sender.getMultiaddrs()[0]))))
+    await until(() => sender.getConnections().length > 0)
+
+    const store = { get: async () => block, size: () => block.length }
+    const access = { isMember: () => false, isPublic: () => true }
+    const peer = new RemotePeer({ libp2p: sender, store, access, logger: silentLogger }, receiver.peerId)
+    onTestFinished(() => peer.close())
+    peer.useNewestConnection()
+
+    const request = (length: number): void => {
+      const cids = Array.from({ length }, (_, n) => cidOf(Buffer.from(`${n}`), 'raw', 'sha2-256', 1))
+      const entries = cids.map((cid) => ({
+        cid,
+        priority: 1,
+        isCancelled: false,
+        kind: WANT_BLOCK,
+        sendDontHave: true,
+      }))
+      peer.receive(entries, false)
+    }
+    return { sender, receiver, peer, request }
+  }
+
+  it('leaves few unsent bytes and few timers in the sender', async () => {
+    const { sender, receiver, request } = await connectSlowly()
+    const connection = sender.getConnections()[0] as Connection & { readonly maConn: MessageStream }
+
+    let receivedBytes = 0
+    let mostUnsentBytes = 0
+    await receiver.handle(PROTOCOL, (stream) => {
+      stream.addEventListener('message', ({ data }) => {
+        receivedBytes += data.byteLength
+        const unsentBytes = sumBy([connection.maConn, ...connection.streams], (each) => each.writeBufferLength)
+        mostUnsentBytes = Math.max(mostUnsentBytes, unsentBytes)
+      })
     })
+
+    // Nobody can clear the timer of such a signal.
+    using timeouts = vi.spyOn(AbortSignal, 'timeout')
+    request(32)
+    await until(() => receivedBytes >= 32 * block.length)
+    expect(mostUnsentBytes).toBeLessThan(256 << 10)
+    expect(timeouts.mock.calls.length).toBeLessThan(10)
   })
 
-  const block = new Uint8Array(1 << 20)
-  const store = { get: async () => block, size: () => block.length }
-  const access = { isMember: () => false, isPublic: () => true }
-  const peer = new RemotePeer({ libp2p: sender, store, access, logger: silentLogger }, receiver.peerId)
-  onTestFinished(() => peer.close())
-  peer.useNewestConnection()
-  const cids = Array.from({ length: 32 }, (_, n) => cidOf(Buffer.from(`${n}`), 'raw', 'sha2-256', 1))
-  peer.receive(
-    cids.map((cid) => ({ cid, priority: 1, isCancelled: false, kind: WANT_BLOCK, sendDontHave: true })),
-    false,
-  )
+  it('gets every block, although a second connection interrupts a message', async () => {
+    const { sender, receiver, peer, request } = await connectSlowly()
+    let blocks = 0
+    await receiver.handle(PROTOCOL, async (stream) => {
+      for await (const message of lengthPrefixed.decode(stream)) {
+        blocks += bitswapMessage.decode(message.subarray()).blocks.length
+      }
+    })
 
-  await until(() => receivedBytes >= cids.length * block.length)
-  expect(mostUnsentBytes).toBeLessThan(256 << 10)
+    // The sender notices the second connection only while it waits for the line.
+    await receiver.dial(sender.getMultiaddrs(), { force: true })
+    await until(() => sender.getConnections().length === 2)
+    const slow = sender.getConnections()[0] as Connection
+    request(32)
+    await until(() => slow.streams.some((stream) => stream.writableNeedsDrain))
+    peer.useNewestConnection()
+
+    await until(() => blocks >= 32)
+    expect(blocks).toBe(32)
+  })
 })
 
 describe('CIDs with the same hash', () => {

@@ -14,6 +14,7 @@ import { cidKey } from '@pinset/model'
 import type { FairQueue } from '@pinset/resources'
 import * as lengthPrefixed from 'it-length-prefixed'
 import type { CID } from 'multiformats/cid'
+import { getDefaultHighWaterMark } from 'node:stream'
 import { Uint8ArrayList } from 'uint8arraylist'
 
 import type { Access } from '../access.ts'
@@ -35,10 +36,10 @@ const MAX_MESSAGE_BYTES = 1 << 20
 /** The same under an upload limit. The receiver can use a block only when its whole message has arrived. */
 const MAX_LIMITED_MESSAGE_BYTES = 64 << 10
 /**
- * A stream reports a drain whenever its socket has taken 64 KiB or more, even if further bytes wait. Larger writes
- * would pile up in the buffers of libp2p.
+ * A stream reports a drain whenever its socket has sent a full buffer, even if further bytes wait. Larger writes would
+ * pile up in the buffers of libp2p. 1 KiB stays free for the headers of yamux and Noise.
  */
-const MAX_WRITE_BYTES = 63 << 10
+const MAX_WRITE_BYTES = getDefaultHighWaterMark(false) - 1024
 const MAX_PRESENCES = 4096
 const MAX_REQUESTS = 4096
 const MAX_MISSING = 1024
@@ -299,36 +300,54 @@ export class RemotePeer {
     return { wantList, blocks, presences, isForMember }
   }
 
+  /** If a newer connection interrupts the message, it is sent again on that connection. */
   async #write(message: BitswapMessage): Promise<void> {
-    const limit = (ms: number): AbortSignal =>
-      AbortSignal.any([this.#closed.signal, this.#replaced.signal, AbortSignal.timeout(ms)])
-    while (this.#stream?.status !== 'open') {
-      const connection = this.#connection
-      if (connection === undefined) throw new Error('not connected')
-      try {
-        const opened = await connection.newStream(PROTOCOL, { signal: limit(OPEN_TIMEOUT_MS) })
-        if (connection !== this.#connection) opened.abort(new Error('there is a newer connection'))
-        else if (opened.status === 'open') this.#stream = opened
-        else throw new Error('the peer has closed the stream')
-      } catch (err) {
-        if (connection === this.#connection) throw err
-      }
-    }
-
-    const stream = this.#stream
-    const send = async (bytes: Uint8ArrayList): Promise<void> => {
-      for (let start = 0; start < bytes.byteLength; start += MAX_WRITE_BYTES) {
-        stream.send(bytes.sublist(start, Math.min(start + MAX_WRITE_BYTES, bytes.byteLength)))
-        while (stream.writableNeedsDrain) await stream.onDrain({ signal: limit(SEND_TIMEOUT_MS) })
-      }
-    }
-
     const frame = lengthPrefixed.encode.single(encodeMessage(message))
-    const queue = this.#uploadQueue
-    if (queue === undefined || message.blocks.length === 0) return await send(frame)
-    for await (const [start, end] of queue.slices(frame.byteLength, this.#closed.signal)) {
-      await send(frame.sublist(start, end))
+    const queue = message.blocks.length === 0 ? undefined : this.#uploadQueue
+
+    for (;;) {
+      const replaced = this.#replaced.signal
+      try {
+        const stream = this.#stream?.status === 'open' ? this.#stream : await this.#openStream(replaced)
+        if (queue === undefined) return await sendInSlices(stream, frame, replaced)
+
+        for await (const [start, end] of queue.slices(frame.byteLength, this.#closed.signal)) {
+          await sendInSlices(stream, frame.sublist(start, end), replaced)
+        }
+        return
+      } catch (err) {
+        if (!replaced.aborted) throw err
+      }
     }
+  }
+
+  async #openStream(replaced: AbortSignal): Promise<Stream> {
+    if (this.#connection === undefined) throw new Error('not connected')
+
+    const signal = AbortSignal.any([this.#closed.signal, replaced, AbortSignal.timeout(OPEN_TIMEOUT_MS)])
+    const stream = await this.#connection.newStream(PROTOCOL, { signal })
+    if (signal.aborted) stream.abort(toError(signal.reason))
+    if (stream.status !== 'open') throw new Error('the new stream has ended')
+
+    this.#stream = stream
+    return stream
+  }
+}
+
+async function sendInSlices(stream: Stream, bytes: Uint8ArrayList, signal: AbortSignal): Promise<void> {
+  for (let start = 0; start < bytes.byteLength; start += MAX_WRITE_BYTES) {
+    stream.send(bytes.sublist(start, Math.min(start + MAX_WRITE_BYTES, bytes.byteLength)))
+    if (stream.writableNeedsDrain) await waitForDrain(stream, signal)
+  }
+}
+
+async function waitForDrain(stream: Stream, signal: AbortSignal): Promise<void> {
+  // A fast download waits hundreds of times in a second. The timers of `AbortSignal.timeout` would stay for minutes.
+  const timer = setTimeout(() => stream.abort(new Error('the peer takes no data')), SEND_TIMEOUT_MS).unref()
+  try {
+    while (stream.writableNeedsDrain) await stream.onDrain({ signal })
+  } finally {
+    clearTimeout(timer)
   }
 }
 
