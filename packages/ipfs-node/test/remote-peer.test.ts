@@ -122,9 +122,8 @@ describe('a node on a slow line', () => {
     // The sender notices the second connection only while it waits for the line.
     await receiver.dial(sender.getMultiaddrs(), { force: true })
     await until(() => sender.getConnections().length === 2)
-    const slow = sender.getConnections()[0] as Connection
     request(32)
-    await until(() => slow.streams.some((stream) => stream.writableNeedsDrain))
+    await until(() => sender.getConnections().some(({ streams }) => streams.some((each) => each.writableNeedsDrain)))
     peer.useNewestConnection()
 
     await until(() => blocks >= 32)
