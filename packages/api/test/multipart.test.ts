@@ -38,11 +38,20 @@ function cut(data: Buffer, cuts: readonly number[]): Buffer[] {
 
 describe('multipart.ts', () => {
   it('multipartParts() reads the written parts in chunks of any size, even if a body looks like a boundary', async () => {
-    const body = fc
-      .array(fc.constantFrom('\r', '\n', '\r\n', '-', '--', `--${BOUNDARY.slice(0, 5)}`, '\r\n--', 'x', '\0'), {
-        maxLength: 20,
-      })
-      .map((pieces) => pieces.join(''))
+    const almostBoundaries = ['x', '-x', '--x', ' x', '\rx'].map((end) => `\r\n--${BOUNDARY}${end}`)
+    const pieces = [
+      '\r',
+      '\n',
+      '\r\n',
+      '-',
+      '--',
+      `--${BOUNDARY.slice(0, 5)}`,
+      '\r\n--',
+      'x',
+      '\0',
+      ...almostBoundaries,
+    ]
+    const body = fc.array(fc.constantFrom(...pieces), { maxLength: 20 }).map((chosen) => chosen.join(''))
     await fc.assert(
       fc.property(fc.array(body, { maxLength: 5 }), fc.array(fc.nat(2000), { maxLength: 12 }), async (bodies, cuts) => {
         const parts = await parse(cut(bytes(written(bodies)), cuts))
@@ -58,6 +67,36 @@ describe('multipart.ts', () => {
     for (let length = 0; length < whole.length - 4; length += 1) {
       await expect(parse([bytes(whole.slice(0, length))])).rejects.toThrow(/ended before|malformed/)
     }
+  })
+
+  it.each(['', '\r\n', ' \r\n', '\r\nan epilogue\r\n'])(
+    'multipartParts() accepts %j after the closing boundary',
+    async (end) => {
+      const upload = bytes(`${written(['first']).trimEnd()}${end}`)
+
+      for (let at = 0; at < upload.length; at += 1) {
+        expect(await parse(cut(upload, [at]))).toEqual([{ headers: { 'x-a': '1' }, body: 'first' }])
+      }
+    },
+  )
+
+  it('multipartParts() yields only bytes of the upload, also if it is incomplete', async () => {
+    const source = Readable.from([bytes(`--${BOUNDARY}\r\nX-A: 1\r\n\r\nhalf`)])
+    const read: string[] = []
+    const readAll = async (): Promise<void> => {
+      for await (const { body } of multipartParts(source, BOUNDARY, { maxParts: 1 })) {
+        for await (const chunk of body) read.push(Buffer.from(chunk).toString())
+      }
+    }
+
+    await expect(readAll()).rejects.toThrow('ended before')
+    expect(read).toEqual(['half'])
+  })
+
+  it('multipartParts() limits the line of a boundary', async () => {
+    const texts = [`--${BOUNDARY}\r\nX-A: 1\r\n\r\nbody\r\n--${BOUNDARY}--`, ' '.repeat(2000), '\r\n']
+
+    await expect(parse(texts.map(bytes))).rejects.toThrow('the line of a boundary is too long')
   })
 
   it('multipartParts() refuses random bytes without any other error', async () => {

@@ -27,6 +27,8 @@ export interface Part {
 const MAX_HEADER_BYTES = 16_384
 const MAX_HEADERS = 32
 const MAX_PREAMBLE_BYTES = 65_536
+/** RFC 2046 allows spaces after a boundary. */
+const MAX_PADDING_BYTES = 1024
 
 /** The values of each header, with one character for each byte. */
 type RawHeaders = Readonly<Record<string, readonly string[]>>
@@ -58,6 +60,7 @@ export async function* multipartParts(
   const chunks = source[Symbol.asyncIterator]()
   const queue: { readonly stream: Readable; headers?: RawHeaders }[] = []
   let isComplete = false
+  let hasSourceEnded = false
 
   // With this buffer size, the parser never pauses: `write()` parses the whole chunk at once.
   const config = { boundary, partHwm: 2 ** 30 }
@@ -76,14 +79,16 @@ export async function* multipartParts(
 
   /** Parses the next chunk, and returns its size in bytes. */
   const feed = async (): Promise<number> => {
-    const next = await chunks.next()
-    if (next.done === true) throw new InvalidRequestError('the upload ended before its closing boundary; send it again')
+    if (hasSourceEnded) throw incomplete()
 
-    try {
-      parser.write(next.value)
-    } catch (error) {
-      throw error instanceof InvalidRequestError ? error : malformed('text after a boundary')
+    const next = await chunks.next()
+    if (next.done === true) {
+      hasSourceEnded = true
+      closeUpload(parser)
+      return 0
     }
+
+    parser.write(next.value)
     return next.value.length
   }
 
@@ -112,6 +117,17 @@ export async function* multipartParts(
 }
 
 /**
+ * Dicer accepts the closing boundary only when it has seen the next line, so this adds an epilogue (RFC 2046 §5.1.1).
+ * Its own `end()` would report the result only after the last part has been read.
+ *
+ * @throws {InvalidRequestError} when the upload has no closing boundary.
+ */
+function closeUpload(parser: Dicer): void {
+  parser.write('\r\nepilogue')
+  if (Reflect.get(parser, '_finished') !== true) throw incomplete()
+}
+
+/**
  * Dicer drops a malformed header line and all text up to the next empty line, and reports nothing. That text may be the
  * beginning of a file. This patch uses private members, so the library has an exact version.
  *
@@ -131,10 +147,12 @@ function refuseBadHeaders(parser: Dicer): void {
   })
 }
 
-async function* readPart(stream: Readable, feed: () => Promise<unknown>): AsyncGenerator<Uint8Array> {
+async function* readPart(stream: Readable, feed: () => Promise<number>): AsyncGenerator<Uint8Array> {
+  let heldBytes = 0
   for (;;) {
     const chunk = stream.read() as Buffer | null
     if (chunk !== null) {
+      heldBytes = 0
       yield chunk
       continue
     }
@@ -142,7 +160,8 @@ async function* readPart(stream: Readable, feed: () => Promise<unknown>): AsyncG
     // A stream reports its end in the tick after the last read.
     await new Promise((resolve) => process.nextTick(resolve))
     if (stream.readableEnded) return
-    await feed()
+    if (heldBytes > MAX_PADDING_BYTES) throw malformed('the line of a boundary is too long')
+    heldBytes += await feed()
   }
 }
 
@@ -151,6 +170,10 @@ function decodeHeaders(raw: RawHeaders): Map<string, string> {
   if (lines.length === 0 || lines.length > MAX_HEADERS) throw malformed('bad part headers')
   if (lines.flat().join('').length > MAX_HEADER_BYTES) throw malformed('the headers of a part are too long')
   return new Map(lines.map(([name, value]) => [name.trim(), pathFromBytes(Buffer.from(value, 'latin1')).trim()]))
+}
+
+function incomplete(): InvalidRequestError {
+  return new InvalidRequestError('the upload ended before its closing boundary; send it again')
 }
 
 function malformed(reason: string): InvalidRequestError {
