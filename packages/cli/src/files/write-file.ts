@@ -69,8 +69,9 @@ export function isSpecialFile(stats: Stats): boolean {
 }
 
 function leadsToSpecialFile(path: string): boolean {
-  // In /dev, a free name is a disk that is not plugged in, and a link such as /dev/stdout may lead to a usual file.
-  if (dirname(resolve(path)) === '/dev') return lstatSync(path, { throwIfNoEntry: false })?.isDirectory() !== true
+  // A missing file in /dev is usually an unplugged disk, and a link such as /dev/stdout may lead to a usual file.
+  // Only /dev/shm is a folder for files.
+  if (/^\/dev\/(?!shm(?:\/|$))/u.test(resolve(path))) return true
 
   try {
     return isSpecialFile(statSync(path))
