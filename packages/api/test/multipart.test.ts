@@ -38,20 +38,11 @@ function cut(data: Buffer, cuts: readonly number[]): Buffer[] {
 
 describe('multipart.ts', () => {
   it('multipartParts() reads the written parts in chunks of any size, even if a body looks like a boundary', async () => {
-    const almostBoundaries = ['x', '-x', '--x', ' x', '\rx'].map((end) => `\r\n--${BOUNDARY}${end}`)
-    const pieces = [
-      '\r',
-      '\n',
-      '\r\n',
-      '-',
-      '--',
-      `--${BOUNDARY.slice(0, 5)}`,
-      '\r\n--',
-      'x',
-      '\0',
-      ...almostBoundaries,
-    ]
-    const body = fc.array(fc.constantFrom(...pieces), { maxLength: 20 }).map((chosen) => chosen.join(''))
+    const body = fc
+      .array(fc.constantFrom('\r', '\n', '\r\n', '-', '--', `--${BOUNDARY.slice(0, 5)}`, '\r\n--', 'x', '\0'), {
+        maxLength: 20,
+      })
+      .map((pieces) => pieces.join(''))
     await fc.assert(
       fc.property(fc.array(body, { maxLength: 5 }), fc.array(fc.nat(2000), { maxLength: 12 }), async (bodies, cuts) => {
         const parts = await parse(cut(bytes(written(bodies)), cuts))
@@ -148,10 +139,21 @@ describe('multipart.ts', () => {
 
   it.each([
     ['the empty line is missing', 'X-A: 1\r\nline one\r\n\r\nrest'],
+    ['there are none, and the file begins like an e-mail', '\r\nSubject: hi\r\n\r\nrest'],
     ['a line has no colon', 'X-A: 1\r\noops\r\nContent-Type: application/x-directory\r\n\r\n'],
   ])('multipartParts() refuses the headers of a part if %s', async (_, part) => {
     await expect(parse([bytes(`--${BOUNDARY}\r\n${part}\r\n--${BOUNDARY}--`)])).rejects.toThrow(/bad part headers/)
   })
+
+  it.each([0, 1, 2])(
+    'multipartParts() refuses an upload whose boundary %i ends with a bare line feed',
+    async (index) => {
+      const lines = written(['one', 'two']).split(BOUNDARY)
+      const damaged = lines.map((line, at) => (at === index + 1 ? line.replace('\r\n', '\n') : line)).join(BOUNDARY)
+
+      await expect(parse([bytes(damaged)])).rejects.toThrow('a boundary must end with CRLF')
+    },
+  )
 
   it('multipartParts() reads headers as UTF-8, and yields parts that are not fields of a form', async () => {
     const disposition = 'file; filename="grüße"'

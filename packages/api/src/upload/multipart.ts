@@ -27,7 +27,7 @@ export interface Part {
 const MAX_HEADER_BYTES = 16_384
 const MAX_HEADERS = 32
 const MAX_PREAMBLE_BYTES = 65_536
-/** RFC 2046 allows spaces after a boundary. */
+/** RFC 2046 allows spaces after a boundary. The parser keeps them in memory until their line ends. */
 const MAX_PADDING_BYTES = 1024
 
 /** The values of each header, with one character for each byte. */
@@ -65,7 +65,7 @@ export async function* multipartParts(
   // With this buffer size, the parser never pauses: `write()` parses the whole chunk at once.
   const config = { boundary, partHwm: 2 ** 30 }
   const parser = new Dicer(config)
-  refuseBadHeaders(parser)
+  refuseMalformedLines(parser)
   parser.on('finish', () => {
     isComplete = true
   })
@@ -117,8 +117,8 @@ export async function* multipartParts(
 }
 
 /**
- * Dicer accepts the closing boundary only when it has seen the next line, so this adds an epilogue (RFC 2046 §5.1.1).
- * Its own `end()` would report the result only after the last part has been read.
+ * Dicer accepts the closing boundary only after its CRLF and one more byte, so this adds an epilogue (RFC 2046 §5.1.1).
+ * `Dicer.end()` would report the result only after the last part has been read.
  *
  * @throws {InvalidRequestError} when the upload has no closing boundary.
  */
@@ -128,26 +128,33 @@ function closeUpload(parser: Dicer): void {
 }
 
 /**
- * Dicer drops a malformed header line and all text up to the next empty line, and reports nothing. That text may be the
- * beginning of a file. This patch uses private members, so the library has an exact version.
+ * Dicer reports no malformed line. It drops a bad header with all text up to the next empty line, and it takes a bad
+ * boundary for content. A file could so lose its beginning, or be joined with the next one. This patch uses private
+ * members, so the library has an exact version.
  *
- * @throws {Error} when the patch does not fit. Without it, a file could be stored without its beginning.
+ * @throws {Error} when a private member that this module uses is missing.
  */
-function refuseBadHeaders(parser: Dicer): void {
+function refuseMalformedLines(parser: Dicer): void {
   const headerParser = Object(Reflect.get(parser, '_hparser')) as { readonly buffer: string }
   const parse: unknown = Reflect.get(headerParser, '_parseHeader')
-  if (typeof parse !== 'function' || typeof headerParser.buffer !== 'string') {
+  const hasMembers = '_finished' in parser && '_flushInvalidBoundary' in parser
+  if (!hasMembers || typeof parse !== 'function' || typeof headerParser.buffer !== 'string') {
     throw new Error('Pinset cannot check uploads with this version of @fastify/busboy; install Pinset again')
   }
 
   Reflect.set(headerParser, '_parseHeader', () => {
     const lines = headerParser.buffer.split('\r\n')
-    if (!lines.every((line) => /^(?:[^:\r\n]+:[^\r\n]*)?$/u.test(line))) throw malformed('bad part headers')
+    if (!lines.every((line) => /^[^:\r\n]+:[^\r\n]*$/u.test(line))) throw malformed('bad part headers')
     parse.call(headerParser)
+  })
+
+  Reflect.set(parser, '_flushInvalidBoundary', () => {
+    throw malformed('a boundary must end with CRLF, and must not appear in a file')
   })
 }
 
 async function* readPart(stream: Readable, feed: () => Promise<number>): AsyncGenerator<Uint8Array> {
+  // The bytes that the parser has got since it last produced data.
   let heldBytes = 0
   for (;;) {
     const chunk = stream.read() as Buffer | null

@@ -341,6 +341,7 @@ async function sendInSlices(stream: Stream, bytes: Uint8ArrayList, signal: Abort
   }
 }
 
+/** Also rejects when the stream is aborted, as by `RemotePeer.close`. */
 async function waitForDrain(stream: Stream, signal: AbortSignal): Promise<void> {
   // A fast download waits hundreds of times in a second. The timers of `AbortSignal.timeout` would stay for minutes.
   const timer = setTimeout(() => stream.abort(new Error('the peer takes no data')), SEND_TIMEOUT_MS).unref()
