@@ -50,7 +50,7 @@ export async function writeFileOnce(
   }
 }
 
-/** @throws {CommandError} when the folder of the target is missing, or the target leads to a device or a pipe. */
+/** @throws {CommandError} when the folder of the target is missing, or the target is a device, a pipe or in /dev. */
 export function checkPlace(target: string): void {
   if (lstatSync(dirname(target), { throwIfNoEntry: false }) === undefined) {
     throw new CommandError(`there is no folder ${dirname(target)}; create it first`)
@@ -58,7 +58,7 @@ export function checkPlace(target: string): void {
 
   if (leadsToSpecialFile(target)) {
     throw new CommandError(
-      `${target} is a device or a pipe; name a file. \`pinset cat\` and \`pinset state export\` without a file write to standard output`,
+      `${target} is a device or a pipe, or lies in /dev; name a file. \`pinset cat\` and \`pinset state export\` without a file write to standard output`,
     )
   }
 }
