@@ -155,6 +155,33 @@ describe('multipart.ts', () => {
     },
   )
 
+  it.each(['x', '-x', '--x', ' x', '\rx'])('multipartParts() refuses a file with a boundary and %j', async (end) => {
+    const upload = bytes(written([`before\r\n--${BOUNDARY}${end}`]))
+
+    await expect(parse([upload])).rejects.toThrow('must not appear in a file')
+  })
+
+  it.each(['\n', '\r', '\r\n ', '\xef\xbb\xbf'])(
+    'multipartParts() refuses %j before the first boundary, and so never skips the first file',
+    async (start) => {
+      for (const bodies of [['one'], ['one', 'two']]) {
+        const upload = bytes(`${start}${written(bodies)}`)
+
+        for (let at = 0; at < upload.length; at += 1) {
+          await expect(parse(cut(upload, [at]))).rejects.toThrow('the first boundary must')
+        }
+      }
+    },
+  )
+
+  it.each(['\r\n', 'a preamble\n--\r\n'])('multipartParts() skips the preamble %j', async (preamble) => {
+    const upload = bytes(`${preamble}${written(['first'])}`)
+
+    for (let at = 0; at < upload.length; at += 1) {
+      expect(await parse(cut(upload, [at]))).toEqual([{ headers: { 'x-a': '1' }, body: 'first' }])
+    }
+  })
+
   it('multipartParts() reads headers as UTF-8, and yields parts that are not fields of a form', async () => {
     const disposition = 'file; filename="grüße"'
     const upload = `--${BOUNDARY}\r\nContent-Disposition: ${disposition}\r\n\r\nhello\r\n--${BOUNDARY}--`

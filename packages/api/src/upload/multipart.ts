@@ -66,6 +66,7 @@ export async function* multipartParts(
   const config = { boundary, partHwm: 2 ** 30 }
   const parser = new Dicer(config)
   refuseMalformedLines(parser)
+  const checkPreamble = watchPreamble(parser, boundary)
   parser.on('finish', () => {
     isComplete = true
   })
@@ -89,6 +90,7 @@ export async function* multipartParts(
     }
 
     parser.write(next.value)
+    checkPreamble()
     return next.value.length
   }
 
@@ -128,9 +130,9 @@ function closeUpload(parser: Dicer): void {
 }
 
 /**
- * Dicer reports no malformed line. It drops a bad header with all text up to the next empty line, and it takes a bad
- * boundary for content. A file could so lose its beginning, or be joined with the next one. This patch uses private
- * members, so the library has an exact version.
+ * Dicer reports no malformed line. It drops a bad header with all text up to the next empty line, and it takes a
+ * boundary with a bad line end for content. A file could so lose its beginning, or be joined with the next one. This
+ * patch uses private members, so the library has an exact version.
  *
  * @throws {Error} when a private member that this module uses is missing.
  */
@@ -151,6 +153,30 @@ function refuseMalformedLines(parser: Dicer): void {
   Reflect.set(parser, '_flushInvalidBoundary', () => {
     throw malformed('a boundary must end with CRLF, and must not appear in a file')
   })
+}
+
+/**
+ * Dicer skips the preamble, which is the text before the first boundary. If no CRLF comes before that boundary, Dicer
+ * would skip the first file too.
+ *
+ * @returns a function to call after each chunk. It throws `InvalidRequestError` when the preamble has a boundary.
+ */
+function watchPreamble(parser: Dicer, boundary: string): () => void {
+  const marker = `--${boundary}`
+  let preamble: Readable | undefined
+  let recentText = ''
+  parser.on('preamble', (stream) => {
+    preamble = stream
+  })
+
+  return () => {
+    if (preamble === undefined) return
+
+    while (preamble.readableLength > 0) {
+      recentText = recentText.slice(-marker.length) + (preamble.read() as Buffer).toString('latin1')
+      if (recentText.includes(marker)) throw malformed('the first boundary must begin the upload, or follow a CRLF')
+    }
+  }
 }
 
 async function* readPart(stream: Readable, feed: () => Promise<number>): AsyncGenerator<Uint8Array> {
