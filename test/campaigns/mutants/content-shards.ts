@@ -51,7 +51,7 @@ export const shardMutants: readonly Mutant[] = [
     find: 'if (spread === undefined) return',
     replace: 'if (spread === undefined || given.length > 0) return',
     harm: 'A pin that comes back deletes the files of another removed pin.',
-    test: { file: 'test/integration/bring-back.long.test.ts' },
+    test: { file: 'test/integration/bring-back.long.test.ts', name: 'in each way' },
   },
   {
     id: 'content-returned-pin-is-a-failed-download',
