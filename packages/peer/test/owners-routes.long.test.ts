@@ -203,7 +203,10 @@ describe('the pins of another owner', () => {
   it('are not in the Pinning Service, even for an administrator', async () => {
     const request = { api: 'pinningService' } as const
     expect((await ask('root', `GET /pins/${file}`, request)).status).toBe(404)
-    expect((await ask('root', `GET /pins?cid=${file}`, request)).text).toContain('"count":0')
+
+    // After a new request from another test, the pin is `queued` for a moment.
+    const search = `GET /pins?cid=${file}&status=queued,pinning,pinned,failed`
+    expect((await ask('root', search, request)).text).toContain('"count":0')
   })
 
   it('are not in the lists behind the handlers', async () => {
