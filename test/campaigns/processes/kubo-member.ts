@@ -47,7 +47,7 @@ export class KuboMember {
     await this.#kubo.call('repo/gc?timeout=10s').catch(() => {})
   }
 
-  /** The owner pins and unpins CIDs that the cluster has pinned here, and collects garbage. */
+  /** The owner pins and unpins CIDs of the cluster that this Kubo stores, and collects garbage. */
   async actAsOwner(random: Random, cids: readonly string[]): Promise<void> {
     for (const cid of cids) {
       await this.#kubo.call(`pin/add?arg=${cid}&timeout=${random.chance(0.5) ? '2ms' : '10s'}`).catch(() => {})
@@ -58,10 +58,12 @@ export class KuboMember {
       if (random.chance(0.5)) await this.#pin(cid, `pin/add?arg=${cid}&recursive=false`)
     }
 
-    if (cids.length > 0) {
+    // There is no anchor if all pins have moved away while the peer was off. Their blocks may still be here.
+    const [anchor] = await this.#kubo.findPins('pinset-')
+    if (cids.length > 0 && anchor !== undefined) {
       // This pin gets the name of a pin of the cluster.
       const own = await this.#kubo.add(String(random.int(2 ** 30)), 'pin=false&cid-version=1')
-      await this.#pin(own, `pin/update?arg=${await this.#kubo.findPin('pinset-')}&arg=${own}&unpin=false`)
+      await this.#pin(own, `pin/update?arg=${anchor}&arg=${own}&unpin=false`)
     }
     await this.collect()
   }

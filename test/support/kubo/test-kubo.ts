@@ -124,10 +124,17 @@ export class TestKubo implements AsyncDisposable {
     return !(await this.call(`block/stat?arg=${cid}&offline=true`).catch(String)).includes('not found')
   }
 
-  /** The CID of a recursive pin whose name contains this text. */
+  /** The CIDs of the recursive pins whose names contain this text. */
+  async findPins(name: string): Promise<string[]> {
+    const lines = (await this.call(`pin/ls?type=recursive&stream=true&name=${name}`)).split('\n')
+    return lines.filter((line) => line !== '').map((line) => (JSON.parse(line) as { readonly Cid: string }).Cid)
+  }
+
+  /** The first CID of `findPins`. Fails if there is none. */
   async findPin(name: string): Promise<string> {
-    const [line = ''] = (await this.call(`pin/ls?type=recursive&stream=true&name=${name}`)).split('\n')
-    return (JSON.parse(line) as { readonly Cid: string }).Cid
+    const [cid] = await this.findPins(name)
+    if (cid === undefined) throw new Error(`Kubo has no recursive pin with "${name}" in its name`)
+    return cid
   }
 
   async resume(): Promise<void> {
