@@ -134,12 +134,22 @@ describe('a departure', { timeout: 180_000 }, () => {
     const { shards } = await peer.admin.status(root)
     const whole = (await findShards(peer, root)).filter((shard) => !isAllocatedTo(shard, lost.peerId))
     expect.soft(shards?.complete).toBeLessThanOrEqual(whole.length)
-    expect.soft(await peer.must(['status'])).toMatch(/notes.*\t2 of 3\t.*\nphotos.*\t1 of 2\t/u)
     expect.soft(await Array.fromAsync(peer.admin.statusAll({ filter: ['cluster_error'] }))).not.toEqual([])
     expect.soft((await peer.admin.status(notes)).peers.at(-1)).toMatchObject({ errorCode: 'ERR_PEER_REMOVED' })
     expect.soft(await peer.admin.copies()).toMatchObject({ incomplete: 2, hasRemovedHolder: true })
     expect.soft((await peer.ask('root', 'GET /may-go?any=true')).text).toContain('may have no other copy')
-    await expect(peer.must(['status', '--wait', '--wait-timeout', '1s'])).rejects.toThrow('copies of a removed peer')
+
+    // The leader moves the shards that fit. Meanwhile, the status may show too few copies, but never too many.
+    await until(async () => {
+      const list = await peer.must(['status'])
+      expect(list).toMatch(/notes.*\t2 of 3\t.*\nphotos.*\t[01] of 2\t/u)
+      return /photos.*\t1 of 2\t.*a removed peer/u.test(list)
+    })
+    await until(async () => {
+      const { code, stderr } = await peer.run(['status', '--wait', '--wait-timeout', '1s'])
+      expect(code).toBe(62)
+      return stderr.includes('copies of a removed peer')
+    })
   })
 
   it('of a needed voter is refused with a remedy, before any pin moves', async () => {
