@@ -140,6 +140,7 @@ describe('multipart.ts', () => {
   it.each([
     ['the empty line is missing', 'X-A: 1\r\nline one\r\n\r\nrest'],
     ['there are none, and the file begins like an e-mail', '\r\nSubject: hi\r\n\r\nrest'],
+    ['the empty line is missing before an indented line', 'X-A: 1\r\n  line one\r\n\r\nrest'],
     ['a line has no colon', 'X-A: 1\r\noops\r\nContent-Type: application/x-directory\r\n\r\n'],
   ])('multipartParts() refuses the headers of a part if %s', async (_, part) => {
     await expect(parse([bytes(`--${BOUNDARY}\r\n${part}\r\n--${BOUNDARY}--`)])).rejects.toThrow(/bad part headers/)
@@ -189,6 +190,15 @@ describe('multipart.ts', () => {
     expect(await parse([Buffer.from(upload)])).toEqual([
       { headers: { 'content-disposition': disposition }, body: 'hello' },
     ])
+  })
+
+  it('multipartParts() ends only with its source, so a request is complete before it succeeds', async () => {
+    async function* source(): AsyncGenerator<Uint8Array> {
+      yield bytes(written(['first']))
+      throw new Error('the connection was reset')
+    }
+
+    await expect(Array.fromAsync(multipartParts(source(), BOUNDARY, { maxParts: 1 }))).rejects.toThrow('was reset')
   })
 
   it('multipartParts() closes its source when its reader stops', async () => {

@@ -27,6 +27,7 @@ export interface Part {
 const MAX_HEADER_BYTES = 16_384
 const MAX_HEADERS = 32
 const MAX_PREAMBLE_BYTES = 65_536
+const MAX_EPILOGUE_BYTES = 65_536
 /** RFC 2046 allows spaces after a boundary. The parser keeps them in memory until their line ends. */
 const MAX_PADDING_BYTES = 1024
 
@@ -94,10 +95,17 @@ export async function* multipartParts(
     return next.value.length
   }
 
+  /** Waits for the end of the source, unless much text follows the closing boundary. */
+  const skipEpilogue = async (): Promise<void> => {
+    for (let bytes = 0; bytes <= MAX_EPILOGUE_BYTES; bytes += await feed()) {
+      if (hasSourceEnded) return
+    }
+  }
+
   try {
     for (let count = 0; ; count += 1) {
       for (let bytes = 0; queue[0]?.headers === undefined; bytes += await feed()) {
-        if (isComplete && queue.length === 0) return
+        if (isComplete && queue.length === 0) return await skipEpilogue()
         if (isComplete || queue.length > 1) throw malformed('bad part headers')
         if (queue.length === 1 && bytes > MAX_HEADER_BYTES) throw malformed('the headers of a part are too long')
         if (bytes > MAX_PREAMBLE_BYTES) throw malformed('no boundary found')
@@ -119,20 +127,20 @@ export async function* multipartParts(
 }
 
 /**
- * Dicer accepts the closing boundary only after its CRLF and one more byte, so this adds an epilogue (RFC 2046 §5.1.1).
+ * Dicer accepts the closing boundary only after a CRLF, which is optional (RFC 2046 §5.1.1). So this adds one.
  * `Dicer.end()` would report the result only after the last part has been read.
  *
  * @throws {InvalidRequestError} when the upload has no closing boundary.
  */
 function closeUpload(parser: Dicer): void {
-  parser.write('\r\nepilogue')
+  parser.write('\r\n')
   if (Reflect.get(parser, '_finished') !== true) throw incomplete()
 }
 
 /**
- * Dicer reports no malformed line. It drops a bad header with all text up to the next empty line, and it takes a
- * boundary with a bad line end for content. A file could so lose its beginning, or be joined with the next one. This
- * patch uses private members, so the library has an exact version.
+ * Dicer accepts some malformed lines. It adds an indented line to the header before it, and it takes a boundary with a
+ * bad line end for content. A file could so lose its beginning, or be joined with the next one. This patch uses private
+ * members, so the library has an exact version.
  *
  * @throws {Error} when a private member that this module uses is missing.
  */
@@ -147,7 +155,7 @@ function refuseMalformedLines(parser: Dicer): void {
   Reflect.set(headerParser, '_parseHeader', () => {
     const lines = headerParser.buffer.split('\r\n')
     if (!lines.every((line) => /^[^:\r\n]+:[^\r\n]*$/u.test(line))) throw malformed('bad part headers')
-    parse.call(headerParser)
+    return parse.call(headerParser) as boolean
   })
 
   Reflect.set(parser, '_flushInvalidBoundary', () => {
