@@ -53,6 +53,8 @@ export function isolate({ cluster, node, peerId }: InProcessPeer): void {
   // No pin becomes complete, so the peer removes no old version by itself.
   node.pins.addPresent = async (pins) => pins.map(() => undefined)
   node.pins.addMany = async (pins) => pins.map(() => new IpfsError('this peer fetches nothing'))
+  // A refused search would make the pin of an upload private, some time after its request.
+  node.access.requestSearch = async () => {}
 }
 
 /** Prepares an empty cluster so that `sampleRequest` succeeds. */
