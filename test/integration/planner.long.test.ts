@@ -450,6 +450,30 @@ describe('an upload', { timeout: 240_000 }, () => {
 
     expect(await add(peer, await peer.writeFiles(files))).toBe(cid)
   })
+
+  it.skipIf(!hasKubo)(
+    'is refused while moved content fills a Kubo, and fits after the advised collection',
+    async () => {
+      await using kubo = await TestKubo.start()
+      await using pool = await startCluster([
+        { 'ipfs.storageMax': '20MB' },
+        { 'ipfs.storageMax': '3MB' },
+        { 'ipfs.storageMax': '8MB', 'ipfs.api': await kubo.url() },
+      ])
+      const [peer] = pool.peers
+      const onKubo = ['--public', '--replication', '1', '--allocations', 'p2']
+      const moved = await add(peer, await peer.writeFiles(randomFiles(28, MB / 4)), ...onKubo)
+      await peer.must(['pin', 'set', moved, '--allocations', 'p0'])
+      await until(async () => (await kubo.findPins('pinset-')).length === 0)
+      const folder = await peer.writeFiles(randomFiles(20, MB / 4))
+
+      await expect(add(peer, folder)).rejects.toThrow(/cannot fit.*On p2, Kubo keeps.*`pinset ipfs gc --help`/u)
+      await peer.must(['ipfs', 'gc'])
+
+      expect(await kubo.has(await add(peer, folder))).toBe(true)
+      expect(peer.node.store.isComplete(CID.parse(moved))).toBe(true)
+    },
+  )
 })
 
 describe('an import for a named peer', { timeout: 240_000 }, () => {

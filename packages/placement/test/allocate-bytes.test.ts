@@ -27,6 +27,7 @@ interface Disk {
   queued?: number
   reclaimable?: number
   writeError?: string
+  isKubo?: boolean
   tags?: Record<string, string>
 }
 
@@ -45,6 +46,7 @@ async function leaderOf(disks: Readonly<Record<string, Disk>>) {
         isMeasured: true,
         tags,
         ...(writeError && { writeError }),
+        ...(disk.isKubo && { ipfs: { id: name, addresses: [], servesEverybody: true } }),
         revision: consensus.position().revision,
       })
     })
@@ -533,5 +535,47 @@ describe('a member that cannot write', () => {
     await leader.rebalance()
 
     expect([await leader.placements('named'), await leader.placements('other')]).toEqual([{ a: 1 }, { b: 1 }])
+  })
+})
+
+describe('a refusal for lack of room', () => {
+  const ADVICE = 'On kubo, Kubo keeps removed and moved content until a garbage collection; see `pinset ipfs gc --help`'
+  const unit = { cid: cidOf('x'), bytes: 20 * GB, min: 2, max: 2, userAllocations: [], present: [] }
+  const named = { ...unit, userAllocations: ['a', 'kubo'].map(idOf), needsNamedPeers: true }
+  const shard = { ...unit, root: { cid: cidOf('root'), bytes: 20 * GB } }
+
+  describe.each([0, 5])('names a Kubo with %i GB free', (free) => {
+    const disks = { a: { free: 100 }, b: { free: 5, used: 95 }, kubo: { free, used: 95, isKubo: true } }
+
+    it.each([
+      ['a whole pin', { kind: 'whole', unit }],
+      ['a pin with named peers', { kind: 'whole', unit: named }],
+      ['content that is not cut yet', { kind: 'divided', unit }],
+      ['shards', { kind: 'shards', units: [shard], topBytes: 0 }],
+    ] as const)('for %s', async (_, demand) => {
+      const { candidates } = await (await leaderOf(disks)).admit()
+
+      expect(planCopies(demand, candidates)).toMatchObject({ reason: expect.stringContaining(ADVICE) })
+    })
+
+    it('for the removal of a peer', async () => {
+      const leader = await leaderOf({ ...disks, a: { free: 80, used: 20 } })
+      await leader.put(1, 20, 'a')
+
+      expect(await leader.tryRemoval('a')).toContain(ADVICE)
+    })
+  })
+
+  it.each([
+    ['a built-in node is full', { free: 5, used: 95 }, unit],
+    ['the Kubo has room', { free: 100, isKubo: true }, { ...unit, min: 3, max: 3 }],
+    ['the Kubo cannot write', { free: 5, used: 95, isKubo: true, writeError: 'read-only' }, unit],
+    ['the Kubo is not named', { free: 5, used: 95, isKubo: true }, { ...named, userAllocations: ['a', 'b'].map(idOf) }],
+  ])('advises no garbage collection if %s', async (_, third, asked) => {
+    const { candidates } = await (await leaderOf({ a: { free: 100 }, b: { free: 5, used: 95 }, third })).admit()
+
+    const decision = planCopies({ kind: 'whole', unit: asked }, candidates)
+
+    expect(decision).toMatchObject({ kind: 'refused', reason: expect.not.stringContaining('ipfs gc') })
   })
 })

@@ -8,8 +8,8 @@ export const pinMutants: readonly Mutant[] = [
   {
     id: 'a-minimum-is-ignored',
     file: 'packages/placement/src/allocator/allocate.ts',
-    find: 'if (eligible.length < min) throw tooFewPeers(request, candidates)\n',
-    replace: '',
+    find: 'if (eligible.length < min) {',
+    replace: 'if (false) {',
     harm: 'A pin has fewer copies than its minimum, and nobody learns about it.',
     test: { file: 'packages/placement/test/allocate.test.ts' },
   },

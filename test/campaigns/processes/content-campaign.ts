@@ -161,10 +161,22 @@ class Campaign {
     if (error instanceof Violation) throw error
     if (!isDone) {
       this.#print(`  repeating, after: ${String(error).trim()}`)
-      await repeat(operation, () => operate(source))
+      await repeat(operation, () => operate(source).catch((failure: unknown) => this.#followAdvice(failure)))
     }
     if (operation === 'add a version') await this.#checkRelease(folder)
     await this.#collect()
+  }
+
+  /**
+   * Collects the garbage of the Kubo if a refusal advises this, and rethrows the error. The pins of a killed peer move
+   * away, and their blocks can fill its Kubo. Built-in nodes get no such help.
+   */
+  async #followAdvice(error: unknown): Promise<never> {
+    if (String(error).includes('Kubo keeps removed and moved content')) {
+      this.#print(`  collecting the garbage of the Kubo, after: ${String(error).trim()}`)
+      await kubos.get(this.#cluster.peer(PEERS))?.collect()
+    }
+    throw error
   }
 
   /** No scrub has run since the fault. */

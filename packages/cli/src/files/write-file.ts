@@ -50,7 +50,10 @@ export async function writeFileOnce(
   }
 }
 
-/** @throws {CommandError} when the folder of the target is missing, or the target is a device, a pipe or in /dev. */
+/**
+ * @throws {CommandError} when the folder of the target is missing, or the target is a device, a pipe, or in /dev
+ *   outside /dev/shm.
+ */
 export function checkPlace(target: string): void {
   if (lstatSync(dirname(target), { throwIfNoEntry: false }) === undefined) {
     throw new CommandError(`there is no folder ${dirname(target)}; create it first`)

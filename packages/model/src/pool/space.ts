@@ -53,6 +53,6 @@ export function storageText(storage: IpfsStorage): string {
 
 function noSpaceText({ limit }: Pick<IpfsStorage, 'limit'>, verb: 'is' | 'would be'): string {
   return limit === undefined
-    ? `The disk of the IPFS node ${verb} full. Remove pins that you no longer need, or make room on it.`
+    ? `The disk of the IPFS node ${verb} full. Remove pins and see \`pinset ipfs gc --help\`, or make room on the disk.`
     : `The IPFS node would exceed ${limit}. Raise the limit, or remove pins and see \`pinset ipfs gc --help\`.`
 }

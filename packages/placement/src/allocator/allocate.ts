@@ -94,7 +94,10 @@ export function allocate(request: Unit, members: readonly Candidate[]): readonly
   const eligible = candidates.filter(
     (each) => problemOf(each, request) === null || (isNamed(each) && countsAsHolder(each)),
   )
-  if (eligible.length < min) throw tooFewPeers(request, candidates)
+  if (eligible.length < min) {
+    const others = candidates.filter((each) => !eligible.includes(each))
+    throw new RefusedError(withKuboAdvice(tooFewPeersText(request, candidates), listLackingRoom(others, request)))
+  }
 
   const current = eligible.filter(({ peerId }) => present.includes(peerId))
   const kept = eligible.filter(isNamed)
@@ -154,6 +157,25 @@ export function roomsText(candidates: readonly Candidate[]): string {
   return texts.sort().join('; ')
 }
 
+/**
+ * Adds advice to a refusal if some of these members use a Kubo. A Kubo reports its garbage as used space, so removing
+ * pins or moving them away does not make room there.
+ *
+ * @param lackingRoom - the members whose lack of room has caused the refusal.
+ */
+export function withKuboAdvice(refusal: string, lackingRoom: readonly Candidate[]): string {
+  const names = lackingRoom.filter(({ servesEverybody }) => servesEverybody === true).map(nameOf)
+  if (names.length === 0) return refusal
+
+  const peers = new Intl.ListFormat('en').format(names.sort())
+  return `${refusal}. On ${peers}, Kubo keeps removed and moved content until a garbage collection; see \`pinset ipfs gc --help\``
+}
+
+/** The healthy members that have no room for the whole unit. */
+export function listLackingRoom(candidates: readonly Candidate[], unit: Unit): readonly Candidate[] {
+  return candidates.filter((each) => isHealthy(each) && (each.isFull === true || !hasRoom(each, unit)))
+}
+
 /** The candidate without its queue and its reservations. They count each version in full, and may end soon. */
 export function withoutQueue(candidate: Candidate): Candidate {
   const { capacityBytes, roomBytes } = candidate
@@ -199,9 +221,13 @@ function checkNamedPeers(request: Unit, candidates: readonly Candidate[]): void 
   })
   if (problems.length === 0 || named.length - problems.length >= request.min) return
 
-  throw new RefusedError(
-    `a named peer cannot keep ${request.cid.toString()} (${problems.sort().join('; ')}). See \`pinset cluster status\`, or name other peers with --allocations`,
-  )
+  const refusal = `a named peer cannot keep ${request.cid.toString()} (${problems.sort().join('; ')}). See \`pinset cluster status\`, or name other peers with --allocations`
+  throw new RefusedError(withKuboAdvice(refusal, listLackingRoom(named, request)))
+}
+
+/** Whether this member is healthy. It may be full. */
+export function isHealthy({ problem, isFull, isLost }: Candidate): boolean {
+  return problem === null || (isFull === true && !isLost)
 }
 
 /** Whether the copies of this member count. */
@@ -317,15 +343,15 @@ export function hashToFraction(weak: number): number {
   return (((hash ^ (hash >>> 16)) >>> 0) + 0.5) / 2 ** 32
 }
 
-function tooFewPeers(request: Unit, candidates: readonly Candidate[]): RefusedError {
+function tooFewPeersText(request: Unit, candidates: readonly Candidate[]): string {
   const { cid, min, present, root } = request
   const isKept = (each: Candidate): boolean => present.includes(each.peerId) && countsAsHolder(each)
   const working = candidates.filter((each) => each.problem === null || isKept(each))
   const lacksRoom = working.length >= min
   if (lacksRoom && root?.bytes !== undefined) {
-    return new RefusedError(
+    return (
       `${countText(min, 'copy', 'copies')} of ${root.cid.toString()} cannot fit: each has ${bytesText(root.bytes)} (${roomsText(working)}). ` +
-        'Add a peer, remove pins, or allow fewer copies with --replication',
+      'Add a peer, remove pins, or allow fewer copies with --replication'
     )
   }
 
@@ -338,8 +364,8 @@ function tooFewPeers(request: Unit, candidates: readonly Candidate[]): RefusedEr
   const hasMissingPeer = candidates.some(({ problem, isFull, mayBeAway }) => problem !== null && !isFull && !mayBeAway)
   const helpsToStart = hasMissingPeer && !lacksRoom && candidates.length >= min
   const remedy = helpsToStart ? 'Start or repair the missing peers, add a peer' : 'Add a peer'
-  return new RefusedError(
+  return (
     `not enough peers to allocate ${(root?.cid ?? cid).toString()}: it needs ${min}, but ${fitCount} of ${candidates.length} can hold ${lacksRoom ? 'all of it' : 'pins now'}${reasons}. ` +
-      `${remedy}, or allow fewer copies with --replication`,
+    `${remedy}, or allow fewer copies with --replication`
   )
 }

@@ -6,10 +6,10 @@ import type { Clock } from '@pinset/replica/internal'
 import { delay } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
-import { addLoad, type Candidate, type Unit, withoutQueue } from './allocate.ts'
+import { addLoad, type Candidate, isHealthy, type Unit, withoutQueue } from './allocate.ts'
 import type { Candidates } from './candidates.ts'
 import { type MovePlan, type MoveRules, planMove, toMovingUnit } from './plan-move.ts'
-import { type Decision, type Demand, plan, type Shares, isHealthy } from './plan.ts'
+import { type Decision, type Demand, plan, type Shares } from './plan.ts'
 import { RESERVATION_MS, UploadReservations } from './upload-reservations.ts'
 import { lackingBytes, subtractReserved } from './version-groups.ts'
 

@@ -11,7 +11,10 @@ import {
   countReclaimableBytes,
   hasRoom,
   countsAsHolder,
+  isHealthy,
+  listLackingRoom,
   type Unit,
+  withKuboAdvice,
 } from './allocate.ts'
 
 export type Demand =
@@ -112,8 +115,8 @@ function planCut(unit: Unit, members: readonly Candidate[]): Decision {
 
   const usableBytes = sumBy(disks, ({ ownBytes, maxBytes }) => ownBytes + maxBytes)
   if (usableBytes < bytes * copies) {
-    const reason = `${countText(copies, 'copy', 'copies')} of ${bytesText(bytes)} cannot fit: that is ${bytesText(copies * bytes)} in all, and the peers can take ${bytesText(usableBytes)}, because each keeps a reserve. Add a peer, remove pins, or choose fewer copies with --replication.`
-    return { kind: 'refused', reason, lacks: 'room' }
+    const reason = `${countText(copies, 'copy', 'copies')} of ${bytesText(bytes)} cannot fit: that is ${bytesText(copies * bytes)} in all, and the peers can take ${bytesText(usableBytes)}, because each keeps a reserve. Add a peer, remove pins, or choose fewer copies with --replication`
+    return { kind: 'refused', reason: withKuboAdvice(reason, listLackingRoom(members, unit)), lacks: 'room' }
   }
 
   const fill = ({ member: { capacityBytes = 0, loadBytes = 0 }, maxBytes }: Disk, share: number): number =>
@@ -283,11 +286,6 @@ export function chooseShardBytes(members: readonly Candidate[]): number {
   const capacities = members.flatMap((each) => (isHealthy(each) ? (each.capacityBytes ?? []) : []))
   const averageBytes = capacities.length === 0 ? Infinity : sumBy(capacities, Number) / capacities.length
   return Math.floor(Math.max(MIN_SHARD_BYTES, Math.min(MAX_SHARD_BYTES, averageBytes / SHARDS_PER_MEMBER)))
-}
-
-/** Whether this member is healthy. It may be full. */
-export function isHealthy({ problem, isFull, isLost }: Candidate): boolean {
-  return problem === null || (isFull === true && !isLost)
 }
 
 function keeps(member: Candidate, { present }: Unit): boolean {

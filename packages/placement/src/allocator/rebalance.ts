@@ -8,8 +8,8 @@ import type { PeerId, Pin, RebalancePlan } from '@pinset/interface'
 import { allocationsOf, cidKey, sumBy } from '@pinset/model'
 import { pause } from '@pinset/resources'
 
-import { averageOf, type Candidate, HEADER_SHARE, countsAsHolder } from './allocate.ts'
-import { plan, isHealthy } from './plan.ts'
+import { averageOf, type Candidate, HEADER_SHARE, countsAsHolder, isHealthy } from './allocate.ts'
+import { plan } from './plan.ts'
 import { lackingBytes, type VersionGroup } from './version-groups.ts'
 
 /** A move must leave its target emptier than its source was, by this part of the source's share. */

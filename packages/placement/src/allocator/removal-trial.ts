@@ -9,9 +9,8 @@ import { bytesText, rootsOfShard, sumBy } from '@pinset/model'
 import type { Clock } from '@pinset/replica/internal'
 import { delay } from '@pinset/resources'
 
-import { addLoad, type Candidate, roomsText, withoutQueue } from './allocate.ts'
+import { addLoad, type Candidate, isHealthy, roomsText, withKuboAdvice, withoutQueue } from './allocate.ts'
 import { isWorthCutting, planMove, toMovingUnit } from './plan-move.ts'
-import { isHealthy } from './plan.ts'
 import { type GroupSearch, subtractReserved, type VersionGroup } from './version-groups.ts'
 
 /** The trial pauses after this many pins, because it runs on the thread of Raft. */
@@ -77,10 +76,11 @@ export async function findRemovalRefusal(
   // If the sizes add up to more than the peer stores, the pins share blocks, and their sizes prove nothing.
   if (unplacedBytes === 0 || leavingBytes > MAX_SIZE_FACTOR * loadBytes) return undefined
 
-  return (
+  const refusal =
     `at least ${bytesText(leavingBytes)} must move, but ${bytesText(Math.min(leavingBytes, unplacedBytes))} or more cannot fit, with each copy on another peer (${roomsText(others)}). ` +
     'Add a peer, remove pins, or allow fewer copies with `pinset pin set NAME --replication N`'
-  )
+  const lackingRoom = others.filter((each) => !fitsAll(each))
+  return withKuboAdvice(refusal, lackingRoom)
 }
 
 function addPinned(candidate: Candidate, bytes: number): Candidate {

@@ -14,9 +14,9 @@ import { sumBy } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import type { Candidate } from '../../allocator/allocate.ts'
+import { type Candidate, isHealthy } from '../../allocator/allocate.ts'
 import type { Allocator } from '../../allocator/allocator.ts'
-import { chooseShardBytes, type Demand, findMaxBytes, isHealthy, listRuns } from '../../allocator/plan.ts'
+import { chooseShardBytes, type Demand, findMaxBytes, listRuns } from '../../allocator/plan.ts'
 import { RESERVATION_MS } from '../../allocator/upload-reservations.ts'
 import { PLAN, type Plan, type PlanRequest, RENEW } from '../calls.ts'
 

@@ -203,7 +203,9 @@ export class OversizedPins implements Startable {
 
       if (totalBytes > quotaBytes) throw new QuotaExceededError(`${pin.cid.toString()}: ${OVER_QUOTA}`)
       if (totalBytes > roomBytes) {
-        throw new NoSpaceError(`the copies of ${pin.cid.toString()} cannot fit; add a peer, or remove pins`)
+        throw new NoSpaceError(
+          `the copies of ${pin.cid.toString()} cannot fit; add a peer, or remove pins and see \`pinset ipfs gc --help\``,
+        )
       }
       return bytes
     }

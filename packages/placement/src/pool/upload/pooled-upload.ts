@@ -105,7 +105,7 @@ export class PooledUpload implements UploadRoute {
     if (!(cause instanceof IncompleteDagError) || !isComplete || !this.#hasSkipped) return cause
 
     return new NoSpaceError(
-      'Some blocks of this upload were stored already, but a full peer has deleted them since, or their peer has stopped. Send the upload again. If this does not help, add a peer, or remove pins.',
+      'Some blocks of this upload were stored already, but a full peer has deleted them since, or their peer has stopped. Send the upload again. If this does not help, add a peer, or remove pins and see `pinset ipfs gc --help`.',
       { cause },
     )
   }
@@ -492,7 +492,7 @@ export class PooledUpload implements UploadRoute {
 
     const advice =
       mayReclaim || full.size === 0
-        ? 'Add a peer, or remove pins.'
+        ? 'Add a peer, or remove pins and see `pinset ipfs gc --help`.'
         : 'An upload of unknown size deletes no removed content; add it as a file with `pinset add`, or see `pinset ipfs gc --help`.'
     const where = named === undefined ? 'all peers are' : `${this.#namesText([named])} is`
     const error = new NoSpaceError(`The upload has more than ${bytesText(reader.bytes)}, and ${where} full. ${advice}`)
