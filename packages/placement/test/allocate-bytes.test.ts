@@ -558,6 +558,16 @@ describe('a refusal for lack of room', () => {
       expect(planCopies(demand, candidates)).toMatchObject({ reason: expect.stringContaining(ADVICE) })
     })
 
+    it('for a named peer that may be away', async () => {
+      const { candidates } = await (await leaderOf(disks)).admit()
+      const away = { mayBeAway: true, problem: 'it may be away for long', isFull: false }
+      const members = candidates.map((each) => (each.name === 'kubo' ? { ...each, ...away } : each))
+
+      const decision = planCopies({ kind: 'whole', unit: named }, members)
+
+      expect(decision).toMatchObject({ reason: expect.stringContaining(ADVICE) })
+    })
+
     it('for the removal of a peer', async () => {
       const leader = await leaderOf({ ...disks, a: { free: 80, used: 20 } })
       await leader.put(1, 20, 'a')
@@ -569,6 +579,7 @@ describe('a refusal for lack of room', () => {
   it.each([
     ['a built-in node is full', { free: 5, used: 95 }, unit],
     ['the Kubo has room', { free: 100, isKubo: true }, { ...unit, min: 3, max: 3 }],
+    ['the peers are too few', { free: 5, used: 95, isKubo: true }, { ...unit, bytes: 10 * GB, min: 4, max: 4 }],
     ['the Kubo cannot write', { free: 5, used: 95, isKubo: true, writeError: 'read-only' }, unit],
     ['the Kubo is not named', { free: 5, used: 95, isKubo: true }, { ...named, userAllocations: ['a', 'b'].map(idOf) }],
   ])('advises no garbage collection if %s', async (_, third, asked) => {

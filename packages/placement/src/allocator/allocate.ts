@@ -95,8 +95,9 @@ export function allocate(request: Unit, members: readonly Candidate[]): readonly
     (each) => problemOf(each, request) === null || (isNamed(each) && countsAsHolder(each)),
   )
   if (eligible.length < min) {
-    const others = candidates.filter((each) => !eligible.includes(each))
-    throw new RefusedError(withKuboAdvice(tooFewPeersText(request, candidates), listLackingRoom(others, request)))
+    const lackingRoom = listLackingRoom(candidates, request).filter((each) => !eligible.includes(each))
+    const roomWouldHelp = eligible.length + lackingRoom.length >= min
+    throw new RefusedError(withKuboAdvice(tooFewPeersText(request, candidates), roomWouldHelp ? lackingRoom : []))
   }
 
   const current = eligible.filter(({ peerId }) => present.includes(peerId))
@@ -213,16 +214,16 @@ function problemOf(candidate: Candidate, request: Unit): string | null {
 
 /** @throws {RefusedError} when too many of the named members are lost, cannot write, or lack room. */
 function checkNamedPeers(request: Unit, candidates: readonly Candidate[]): void {
-  const named = candidates.filter(({ peerId }) => request.userAllocations.includes(peerId))
-  const problems = named.flatMap((each) => {
-    const mayReturn = countsAsHolder(each) && each.isUnwritable !== true
-    const problem = problemOf(mayReturn ? { ...each, problem: null } : each, request)
-    return problem === null ? [] : `${nameOf(each)}: ${problem}`
-  })
-  if (problems.length === 0 || named.length - problems.length >= request.min) return
+  const mayReturn = (each: Candidate): boolean => countsAsHolder(each) && each.isUnwritable !== true
+  const named = candidates
+    .filter(({ peerId }) => request.userAllocations.includes(peerId))
+    .map((each) => (mayReturn(each) ? { ...each, problem: null } : each))
+  const unable = named.filter((each) => problemOf(each, request) !== null)
+  if (unable.length === 0 || named.length - unable.length >= request.min) return
 
+  const problems = unable.map((each) => `${nameOf(each)}: ${problemOf(each, request)}`)
   const refusal = `a named peer cannot keep ${request.cid.toString()} (${problems.sort().join('; ')}). See \`pinset cluster status\`, or name other peers with --allocations`
-  throw new RefusedError(withKuboAdvice(refusal, listLackingRoom(named, request)))
+  throw new RefusedError(withKuboAdvice(refusal, listLackingRoom(unable, request)))
 }
 
 /** Whether this member is healthy. It may be full. */

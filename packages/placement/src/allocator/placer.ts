@@ -265,5 +265,5 @@ function toEmpty(candidate: Candidate): Candidate {
 
 function explainWaitingBytes(candidates: readonly Candidate[]): string {
   const bytes = sumBy(candidates, ({ roomBytes = 0, freeBytes }) => roomBytes - (freeBytes ?? 0))
-  return bytes > 0 ? ` (Running uploads and copies have reserved ${bytesText(bytes)}.)` : ''
+  return bytes > 0 ? `. Running uploads and copies have reserved ${bytesText(bytes)}` : ''
 }
