@@ -5,12 +5,28 @@ import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
 import { blocksToCar, folderToCar, type InProcessPeer, multipart, startCluster, until } from '../support/peers/index.ts'
 import { bytesOnDisk, filesOnDisk, randomFiles, startPool } from '../support/peers/pool.ts'
 
+const KB = 1e3
 const MB = 1e6
 type Three = [InProcessPeer, InProcessPeer, InProcessPeer]
 
 async function switchOff(peer: InProcessPeer, observer: InProcessPeer): Promise<void> {
   await peer.shutDown()
   await until(() => observer.cluster.clusterStatus().members.some(({ reachable }) => !reachable))
+}
+
+/**
+ * Leaves about 80 kB on a disk of 2 MB. Each version reserves its whole size, so the leader expects more than 2 MB.
+ *
+ * @returns the options that name this peer.
+ */
+async function fillWithVersions(peer: InProcessPeer): Promise<string> {
+  const options = `replication=1&user-allocations=${peer.peerId}`
+  const first = randomFiles(18, 100 * KB)
+  for (const files of [first, { ...first, ...randomFiles(1, 100 * KB, 'new') }]) {
+    const { '': root } = await peer.add('root', `name=drafts&keep=0&${options}`, files)
+    await peer.untilPinned(root)
+  }
+  return options
 }
 
 describe('an upload for a named peer', { timeout: 120_000 }, () => {
@@ -80,6 +96,40 @@ describe('an upload for a named peer', { timeout: 120_000 }, () => {
     const adding = asked.add('root', `replication=1&user-allocations=${named.peerId}`, randomFiles(2, MB))
 
     await expect(adding).rejects.toThrow('p1: it can store only 1')
+  })
+
+  it('is refused if it is small, and two versions have just filled this peer', async () => {
+    await using pool = await startPool([50, 2, 50])
+    const [asked, named] = pool.peers as Three
+    const options = await fillWithVersions(named)
+
+    await expect(asked.add('root', options, randomFiles(1, 120 * KB))).rejects.toThrow('a named peer cannot keep')
+  })
+
+  it.each(['on', 'off'])('is accepted if it fits beside two new versions, and this peer is %s', async (state) => {
+    await using pool = await startPool([50, 2, 50])
+    const [asked, named] = pool.peers as Three
+    const options = await fillWithVersions(named)
+    const files = randomFiles(1, 20 * KB)
+    if (state === 'off') await switchOff(named, asked)
+
+    const { '': root } = await asked.add('root', options, files)
+    if (state === 'off') await named.start()
+    await asked.untilPinned(root)
+
+    expect(filesOnDisk(named, files)).toHaveLength(1)
+  })
+
+  it('is refused if it is a small update, and this peer is full', async () => {
+    await using pool = await startPool([50, 2, 50])
+    const [asked, named] = pool.peers as Three
+    const options = `replication=1&user-allocations=${named.peerId}`
+    const { '': first } = await named.add('root', options, randomFiles(10, 190 * KB))
+    await named.untilPinned(first)
+
+    const adding = asked.add('root', `pin-update=${first}`, randomFiles(1, 190 * KB))
+
+    await expect(adding).rejects.toThrow('a named peer cannot keep')
   })
 
   it('is refused if all peers would keep it', async () => {

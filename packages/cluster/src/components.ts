@@ -49,7 +49,10 @@ interface NodeComponents {
 /** The parts that decide where content is stored, and who may read it. */
 interface ContentComponents {
   readonly allocator: Allocator
-  readonly pool: Pick<Pool, 'hasAllBlocks' | 'importEntries' | 'parts' | 'planAgain' | 'storedPins' | 'withPlacement'>
+  readonly pool: Pick<
+    Pool,
+    'checkNamedPeers' | 'hasAllBlocks' | 'importEntries' | 'parts' | 'planAgain' | 'storedPins' | 'withPlacement'
+  >
   readonly content: PoolContent
   readonly gate: VisibilityGate
   readonly privateContent: Pick<PrivateContent, 'mayLeave'>

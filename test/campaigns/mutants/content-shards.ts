@@ -125,4 +125,12 @@ export const shardMutants: readonly Mutant[] = [
     harm: 'A private pin for a named peer moves to a Kubo, which gives it to everybody.',
     test: { file: 'test/integration/named-peers.long.test.ts', name: 'no further copy' },
   },
+  {
+    id: 'content-named-peer-is-not-measured',
+    file: 'packages/placement/src/pool/placing/named-peers.ts',
+    find: 'if (record !== undefined) return',
+    replace: 'if (record === undefined) return',
+    harm: 'A small upload is accepted for a full named peer, and moves to another peer.',
+    test: { file: 'test/integration/named-peers.long.test.ts', name: 'a small update' },
+  },
 ]

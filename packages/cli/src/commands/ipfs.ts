@@ -14,7 +14,7 @@ export const IPFS: Command = {
     gc: {
       summary: 'Free disk space now',
       description:
-        'Delete removed files from the disks now, for good. The built-in IPFS node also does this by itself after 7 days, or when its disk is almost full. A Kubo also keeps the files that have moved to another peer. It deletes garbage by itself only with `ipfs daemon --enable-gc`, near its `Datastore.StorageMax`.',
+        'Delete removed files from the disks now, for good. The built-in IPFS node also does this by itself after 7 days, or when its disk is almost full. A Kubo also keeps the files that have moved to another peer. It deletes garbage by itself only with `ipfs daemon --enable-gc`, near its `Datastore.StorageMax`. On a shared Kubo, this command also deletes the unpinned blocks of other users.',
       options: { '--local': 'only on the peer that you ask' },
       examples: ['pinset ipfs gc'],
       run: collectGarbage,

@@ -73,7 +73,7 @@ export class WritePath {
     const placed = isLocal ? await pool.storedPins.placeUpload(sized, options) : sized
     const writing = isLocal ? { ...options, holder: this.#self } : options
 
-    const written = await counters.write(this.#logWholeOrSharded(placed, writing))
+    const written = await counters.write(this.#logWholeOrSharded(placed, writing, { isLocal }))
     if (written.outcome.kind === 'refused') await throwIfOverQuota(consensus, sized, written.outcome, options)
     return written
   }
@@ -102,9 +102,14 @@ export class WritePath {
   }
 
   /** If the copies of the request fit only as shards, this cuts the stored content and writes again. */
-  async #logWholeOrSharded(request: PinRequest, options: GateOptions): WrittenPin {
+  async #logWholeOrSharded(
+    request: PinRequest,
+    options: GateOptions,
+    { isLocal }: { readonly isLocal: boolean },
+  ): WrittenPin {
     const { gate, pool } = this.#components
     try {
+      if (isLocal) await pool.checkNamedPeers(request, options)
       return await gate.logPin(request, options, pool.storedPins)
     } catch (refusal) {
       if (!(refusal instanceof RefusedError) || options.shards !== undefined) throw refusal

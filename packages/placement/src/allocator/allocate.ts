@@ -213,7 +213,7 @@ function problemOf(candidate: Candidate, request: Unit): string | null {
 }
 
 /** @throws {RefusedError} when too many of the named members are lost, cannot write, or lack room. */
-function checkNamedPeers(request: Unit, candidates: readonly Candidate[]): void {
+export function checkNamedPeers(request: Unit, candidates: readonly Candidate[]): void {
   const mayReturn = (each: Candidate): boolean => countsAsHolder(each) && each.isUnwritable !== true
   const named = candidates
     .filter(({ peerId }) => request.userAllocations.includes(peerId))
