@@ -1,4 +1,5 @@
 /** The blocks of an upload go only to its named peers and the asked peer. The packs and a Kubo are the oracles. */
+import { randomUUID } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../support/kubo/test-kubo.ts'
@@ -130,6 +131,29 @@ describe('an upload for a named peer', { timeout: 120_000 }, () => {
     const adding = asked.add('root', `pin-update=${first}`, randomFiles(1, 190 * KB))
 
     await expect(adding).rejects.toThrow('a named peer cannot keep')
+  })
+
+  it('needs room only once for the blocks of its first attempt', async () => {
+    await using pool = await startPool([1, 4, 50])
+    const [asked, named] = pool.peers as Three
+    const options = `replication=1&user-allocations=${named.peerId}`
+    await named.add('root', options, randomFiles(16, 100 * KB))
+    const { '': removed } = await named.add('root', options, randomFiles(10, 100 * KB))
+    await named.untilPinned(removed)
+    await named.admin.unpin(removed)
+
+    // Like `pinset add`: the first attempt takes only unused space, and the second one counts all blocks.
+    const files = randomFiles(20, 100 * KB)
+    const { cid, blocks } = await folderToCar(files)
+    const leaves = blocks.filter((block) => block.cid.toString() !== cid)
+    const folders = blocks.filter((block) => block.cid.toString() === cid)
+    const upload = `${options}&upload-id=${randomUUID()}&expected-bytes=${2 * MB}`
+    await asked.addCar('root', `${upload}&counted=false`, blocksToCar([], leaves.slice(0, 8)))
+    const rest = blocksToCar([cid], [...folders, ...leaves.slice(8)])
+    const { text } = await asked.addCar('root', `${upload}&counted=true`, rest)
+
+    expect(text).toContain(cid)
+    expect(filesOnDisk(named, files)).toHaveLength(20)
   })
 
   it('is refused if all peers would keep it', async () => {

@@ -126,6 +126,14 @@ export const shardMutants: readonly Mutant[] = [
     test: { file: 'test/integration/named-peers.long.test.ts', name: 'no further copy' },
   },
   {
+    id: 'content-first-attempt-counts-twice',
+    file: 'packages/placement/src/pool/upload/pooled-upload.ts',
+    find: 'Math.min(endBytes, unsentBytes)',
+    replace: 'Math.min(endBytes, stream.size.bytes)',
+    harm: 'An upload that fits is refused at its second attempt, if the disk is full of removed content.',
+    test: { file: 'test/integration/named-peers.long.test.ts', name: 'only once' },
+  },
+  {
     id: 'content-named-peer-is-not-measured',
     file: 'packages/placement/src/pool/placing/named-peers.ts',
     find: 'if (record !== undefined) return',

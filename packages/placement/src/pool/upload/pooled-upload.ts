@@ -264,7 +264,9 @@ export class PooledUpload implements UploadRoute {
     for (;;) {
       const { peerId, mayReclaim } = segment
       const startBytes = reader.bytes
-      const restBytes = Math.floor(Math.max(0, Math.min(endBytes, stream.size.bytes) - startBytes))
+      // The size includes the blocks that earlier requests have stored on this member. They need no further room.
+      const unsentBytes = stream.size.bytes - (members.plans.sentBytes.get(this.#uploadId)?.get(peerId) ?? 0)
+      const restBytes = Math.floor(Math.max(0, Math.min(endBytes, unsentBytes) - startBytes))
       // Without a plan, the node must refuse what exceeds its whole store.
       const expectedBytes = mayReclaim || endBytes === Infinity ? restBytes : 0
       const earlierBytes = sentBytes.get(peerId) ?? 0
