@@ -51,7 +51,7 @@ interface ContentComponents {
   readonly allocator: Allocator
   readonly pool: Pick<
     Pool,
-    'checkNamedPeers' | 'hasAllBlocks' | 'importEntries' | 'parts' | 'planAgain' | 'storedPins' | 'withPlacement'
+    'hasAllBlocks' | 'importEntries' | 'measureNamedPeers' | 'parts' | 'planAgain' | 'storedPins' | 'withPlacement'
   >
   readonly content: PoolContent
   readonly gate: VisibilityGate

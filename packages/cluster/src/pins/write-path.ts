@@ -109,7 +109,8 @@ export class WritePath {
   ): WrittenPin {
     const { gate, pool } = this.#components
     try {
-      if (isLocal) await pool.checkNamedPeers(request, options)
+      // A new plan may overrule this refusal too, for example if the named peers have the content already.
+      if (isLocal) await pool.measureNamedPeers(request, options)
       return await gate.logPin(request, options, pool.storedPins)
     } catch (refusal) {
       if (!(refusal instanceof RefusedError) || options.shards !== undefined) throw refusal

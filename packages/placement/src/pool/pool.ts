@@ -19,7 +19,7 @@ import { CUT } from '../allocator/calls.ts'
 import { findVersions, type PoolContext } from './context.ts'
 import { type PoolComponents, PoolMembers } from './members/pool-members.ts'
 import { Survey } from './members/survey.ts'
-import { checkNamedPeersNow } from './placing/named-peers.ts'
+import { measureNamedPeers } from './placing/named-peers.ts'
 import { OversizedPins } from './placing/oversized-pins.ts'
 import { placeContent } from './placing/place-content.ts'
 import { hasAllBlocks } from './placing/place-stored.ts'
@@ -83,9 +83,9 @@ export class Pool implements Startable {
     return hasAllBlocks(this.#context, root, options)
   }
 
-  /** See {@link checkNamedPeersNow}. */
-  async checkNamedPeers(request: PinRequest, { signal }: AbortOptions): Promise<void> {
-    await checkNamedPeersNow(this.#context, request, this.storedPins.countCopies(request), { signal })
+  /** See {@link measureNamedPeers}. */
+  async measureNamedPeers(request: PinRequest, { signal }: AbortOptions): Promise<void> {
+    await measureNamedPeers(this.#context, request, this.storedPins.countCopies(request), { signal })
   }
 
   /**

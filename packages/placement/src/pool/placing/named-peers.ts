@@ -15,7 +15,7 @@ const MEASURE_MS = 3_000
  *
  * @throws {RefusedError} when the pin is new, and too many of its named peers lack room.
  */
-export async function checkNamedPeersNow(
+export async function measureNamedPeers(
   context: PoolContext,
   { cid, bytes = 0, holders, userAllocations }: PinRequest,
   copies: number,
@@ -33,7 +33,7 @@ export async function checkNamedPeersNow(
   checkNamedPeers({ ...unit, related: holders, holder: members.self }, candidates)
 }
 
-/** The free space of the candidate is unknown if the member was not asked, or has not responded. */
+/** The free space stays unknown for a member that is silent or has plenty. This peer needs no room. */
 async function measure(
   { content, reports }: PoolContext,
   member: Member,
